@@ -70,7 +70,7 @@ impl Array {
         match self {
             Self::Values(items) => {
                 if let Value::List(list) = &items[index] {
-                    out.extend(list.iter().map(|item| number_of(item).unwrap_or(f64::NAN)));
+                    out.extend(list.iter().map(|item| item.as_f64().unwrap_or(f64::NAN)));
                 }
             }
             Self::Embeddings { dimension, coordinates } => {
@@ -127,8 +127,8 @@ impl Array {
         let has_lists = matches!(values.iter().find(|value| !value.is_null()), Some(Value::List(_)));
         let fits = |value: &Value| match value {
             Value::Null => true,
-            Value::List(items) => has_lists && items.iter().all(|item| number_of(item).is_some()),
-            scalar => !has_lists && number_of(scalar).is_some(),
+            Value::List(items) => has_lists && items.iter().all(|item| item.as_f64().is_some()),
+            scalar => !has_lists && scalar.as_f64().is_some(),
         };
         if let Some(other) = values.iter().find(|value| !fits(value)) {
             return Err(other.clone());
@@ -137,7 +137,7 @@ impl Array {
         Ok(if has_lists {
             Self::Values(values)
         } else if values.iter().any(|value| matches!(value, Value::Float(_))) {
-            Self::Floats(values.iter().map(|value| number_of(value).unwrap_or(f64::NAN)).collect())
+            Self::Floats(values.iter().map(|value| value.as_f64().unwrap_or(f64::NAN)).collect())
         } else {
             Self::Integers(values.iter().map(integer).collect())
         })
@@ -146,12 +146,4 @@ impl Array {
 
 fn numbers_are_integers(list: &Value) -> bool {
     matches!(list, Value::List(items) if items.iter().all(|item| matches!(item, Value::Integer(_))))
-}
-
-pub fn number_of(value: &Value) -> Option<f64> {
-    match value {
-        Value::Integer(number) => Some(*number as f64),
-        Value::Float(number) => Some(*number),
-        _ => None,
-    }
 }

@@ -8,7 +8,7 @@ use samyama_exec::ExecError;
 use samyama_graph::Value;
 
 use crate::adjacency::{Adjacency, Topology};
-use crate::array::{Array, number_of};
+use crate::array::Array;
 
 /// A value passed to or from Python. Lists map to tuples.
 #[derive(Clone)]
@@ -89,7 +89,7 @@ from_operand! {
     bool, "bool", Operand::Value(Value::Boolean(flag)) => Some(*flag);
     i64, "int", Operand::Value(Value::Integer(number)) => Some(*number);
     usize, "int", Operand::Value(Value::Integer(count)) => usize::try_from(*count).ok();
-    f64, "float", Operand::Value(value) => number_of(value);
+    f64, "float", Operand::Value(value) => value.as_f64();
     &'a str, "str", Operand::Value(Value::String(string)) => Some(string);
     &'a Value, "object", Operand::Value(value) => Some(value);
     &'a Adjacency, "Array", Operand::Adjacency(adjacency) => Some(adjacency);

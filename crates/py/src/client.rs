@@ -42,10 +42,20 @@ const RESET_TIMEOUT: Duration = Duration::from_secs(10);
 /// A connection. If several threads call it, one call waits for the other.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct Client {
-    runtime: Runtime,
-    connection: Mutex<Option<Connection>>,
+    connection: Mutex<Option<(Connection, Runtime)>>,
+    /// The id of the process that connected.
+    process: u32,
     /// Has one permit while somebody wants the running call to end.
     interrupted: Notify,
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        // In a forked child, dropping it would remove the socket from an epoll instance that the parent still uses.
+        if self.process != std::process::id() {
+            std::mem::forget(self.connection.get_mut().take());
+        }
+    }
 }
 
 /// A TCP stream, or one inside TLS.
@@ -212,17 +222,15 @@ impl Client {
     ) -> PyResult<T> {
         let done = detached(py, || {
             let mut held = self.connection.lock();
-            let connection = held.as_mut()?;
-            let done = self.runtime.block_on(async {
-                let work = async {
-                    tokio::select! {
-                        biased;
-                        done = work(connection) => done,
-                        () = self.interrupted.notified() => Err(Failed::Interrupted),
-                    }
-                };
-                unless_interrupted(work).await.unwrap_or_else(|raised| Err(Failed::Raised(raised)))
-            });
+            let (connection, runtime) = held.as_mut()?;
+            let work = async {
+                tokio::select! {
+                    biased;
+                    done = work(connection) => done,
+                    () = self.interrupted.notified() => Err(Failed::Interrupted),
+                }
+            };
+            let done = unless_interrupted(runtime, work).unwrap_or_else(|raised| Err(Failed::Raised(raised)));
             if matches!(done, Err(Failed::Connection(_) | Failed::TimedOut(_))) {
                 *held = None;
             }
@@ -270,16 +278,17 @@ impl Client {
         let opened = detached(py, || {
             // The timeout is created inside `block_on`, because a timer belongs to the runtime on which it is
             // created.
-            runtime.block_on(async {
+            unless_interrupted(&runtime, async {
                 let connection = Connection::open(address, user_agent, auth, trust);
-                let opening = tokio::time::timeout(timeout, connection);
-                unless_interrupted(opening).await
+                tokio::time::timeout(timeout, connection).await
             })
         })??;
         match opened {
-            Ok(Ok(connection)) => {
-                Ok(Self { runtime, connection: Mutex::new(Some(connection)), interrupted: Notify::new() })
-            }
+            Ok(Ok(connection)) => Ok(Self {
+                connection: Mutex::new(Some((connection, runtime))),
+                process: std::process::id(),
+                interrupted: Notify::new(),
+            }),
             Ok(Err(ClientError::Refused(failure))) => Err(of_failure(py, &failure)),
             Ok(Err(error)) => Err(PyConnectionError::new_err(format!("{address}: {error}"))),
             Err(_) => Err(PyTimeoutError::new_err(format!("{address}: no response within {timeout:?}"))),

@@ -23,7 +23,7 @@ use samyama_graph::{
     LocalTime, Map, NodeId, Path, PathStep, Point, RelationshipId, Time, TypedVector, Value, Zone,
 };
 
-use crate::panics::converted;
+use crate::panics::catch_panic;
 
 /// How deep lists and maps from Python may be nested.
 pub const DEPTH_MAX: usize = 256;
@@ -43,12 +43,12 @@ fn types_module(py: Python<'_>) -> PyResult<Bound<'_, PyModule>> {
 }
 
 pub fn map_to_rust(dict: &Bound<'_, PyDict>) -> PyResult<Map> {
-    converted(dict.py(), || map_at(dict, 0, other_to_rust))
+    catch_panic(dict.py(), || map_at(dict, 0, other_to_rust))
 }
 
 /// Converts each object as a query parameter is converted.
 pub fn values_to_rust(py: Python<'_>, objects: &[Py<PyAny>]) -> PyResult<Vec<Value>> {
-    converted(py, || objects.iter().map(|object| to_rust(object.bind(py), 0, other_to_rust)).collect())
+    catch_panic(py, || objects.iter().map(|object| to_rust(object.bind(py), 0, other_to_rust)).collect())
 }
 
 /// A value that a Python procedure can only pass on. It loses nothing on the way, and costs no conversion.
@@ -215,12 +215,12 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
 
 /// Converts a value that has no nodes or relationships in it.
 pub fn plain_to_python<'py>(py: Python<'py>, value: &Value) -> PyResult<Bound<'py, PyAny>> {
-    converted(py, || Converter::new(py, &Collected::default())?.value(value))
+    catch_panic(py, || Converter::new(py, &Collected::default())?.value(value))
 }
 
 /// Converts rows to a list of tuples.
 pub fn rows_to_python<'py>(py: Python<'py>, collected: &Collected) -> PyResult<Bound<'py, PyList>> {
-    converted(py, || {
+    catch_panic(py, || {
         let converter = Converter::new(py, collected)?;
         let rows = PyList::empty(py);
         for row in &collected.rows {
@@ -450,16 +450,19 @@ impl RecordSink for Collected {
 
 /// Returns the exception for a failure, which `samyama.errors.from_failure` creates.
 pub fn of_failure(py: Python<'_>, failure: &Failure) -> PyErr {
-    let made = converted(py, || {
+    let made = catch_panic(py, || {
         let diagnostics = PyDict::new(py);
         for (key, value) in failure.diagnostics.iter() {
             diagnostics.set_item(key.as_ref(), plain_to_python(py, value)?)?;
         }
-        let module = py.import("samyama.errors")?;
-        let made = module.call_method1(
-            "from_failure",
-            (failure.code.as_str(), failure.gql_status.as_str(), failure.message.as_str(), diagnostics),
-        )?;
+        // Imports fail in a `__del__` at interpreter exit.
+        static FROM_FAILURE: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+        let made = FROM_FAILURE.import(py, "samyama.errors", "from_failure")?.call1((
+            failure.code.as_str(),
+            failure.gql_status.as_str(),
+            failure.message.as_str(),
+            diagnostics,
+        ))?;
         Ok(PyErr::from_value(made))
     });
     made.unwrap_or_else(|error| error)

@@ -19,7 +19,7 @@ use samyama_session::run::ContainedSession;
 use crate::backup::LoadedGraph;
 use crate::convert::map_to_rust;
 use crate::frontend::PythonFrontend;
-use crate::panics::{converted, detached};
+use crate::panics::{catch_panic, detached};
 use crate::procedures::{built_in, defined};
 use crate::session::{Session, forked};
 
@@ -65,7 +65,7 @@ impl Node {
         let mut config =
             Config::from_json(config).map_err(|error| PyValueError::new_err(error.to_string()))?;
         config.console = console;
-        let (registry, frontend) = converted(py, || {
+        let (registry, frontend) = catch_panic(py, || {
             let registry = built_in(py)?;
             registry.define(defined(procedures)?).map_err(PyValueError::new_err)?;
             config.procedures_hash = procedures.getattr("hash")?.extract()?;

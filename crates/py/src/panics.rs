@@ -16,7 +16,7 @@ pub fn detached<T: Send>(py: Python<'_>, work: impl FnOnce() -> T + Send) -> PyR
 /// Runs a conversion of values with the GIL. A panic becomes a RuntimeError, which `except Exception`
 /// catches; it would not catch PyO3's own exception for panics. It is safe to go on after the panic, because
 /// the unfinished result is dropped and the input is only read.
-pub fn converted<T>(py: Python<'_>, work: impl FnOnce() -> PyResult<T>) -> PyResult<T> {
+pub fn catch_panic<T>(py: Python<'_>, work: impl FnOnce() -> PyResult<T>) -> PyResult<T> {
     let done = interpreter::call_back(py, || catch_unwind(AssertUnwindSafe(work)));
     done.unwrap_or_else(|panic| Err(of_panic(&*panic)))
 }

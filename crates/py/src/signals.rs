@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use pyo3::prelude::*;
 use samyama_server::Node;
+use tokio::runtime::Runtime;
 
 /// How often a waiting call lets Python's signal handlers run.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -33,15 +34,14 @@ pub fn watched<T>(
 }
 
 /// Runs `work`. If a signal's handler raises an exception, drops `work` and returns the exception.
-pub async fn unless_interrupted<T>(work: impl Future<Output = T>) -> PyResult<T> {
+///
+/// As in [`watched`], the handler runs outside the runtime.
+pub fn unless_interrupted<T>(runtime: &Runtime, work: impl Future<Output = T>) -> PyResult<T> {
     let mut work = pin!(work);
     loop {
-        tokio::select! {
-            biased;
-            done = &mut work => return Ok(done),
-            () = tokio::time::sleep(POLL_INTERVAL) => if let Some(raised) = look() {
-                return Err(raised);
-            }
+        match runtime.block_on(async { tokio::time::timeout(POLL_INTERVAL, work.as_mut()).await }) {
+            Ok(done) => return Ok(done),
+            Err(_) => look().map_or(Ok(()), Err)?,
         }
     }
 }

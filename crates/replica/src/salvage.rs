@@ -8,7 +8,8 @@ use samyama_graph::{Draft, Effect, View};
 use samyama_raft::log::LogId;
 
 use crate::entry::{EntryBuilder, WriterEpoch};
-use crate::history::record::{CaptureMode, Description, Origin};
+use crate::history::changes::CaptureMode;
+use crate::history::record::{Description, Origin};
 
 /// Returns the payload of the log entry `id`, which applies the effects to `view`.
 ///

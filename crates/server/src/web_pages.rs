@@ -4,9 +4,9 @@
 //! inside a company's network. If nobody has to log on there, any site that the user visits could read and change the
 //! graph. Browsers therefore say from which site a page is (`Origin`) and by which name it calls the server (`Host`).
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
+use samyama_base::address::{host_of, ip_address, is_loopback};
 use samyama_bolt::PagePolicy;
 use samyama_session::node::NodeContext;
 
@@ -68,23 +68,6 @@ pub fn is_own_name(named: &str, advertised: &str) -> bool {
         || (!host.is_empty() && host.eq_ignore_ascii_case(host_of(advertised)))
 }
 
-fn is_loopback(address: &str) -> bool {
-    let host = host_of(address);
-    host.eq_ignore_ascii_case("localhost") || ip_address(host).is_some_and(|ip| ip.is_loopback())
-}
-
-fn ip_address(host: &str) -> Option<IpAddr> {
-    host.trim_start_matches('[').trim_end_matches(']').parse().ok()
-}
-
-/// Returns an address without its port.
-pub fn host_of(address: &str) -> &str {
-    match address.rsplit_once(':') {
-        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
-        _ => address,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -102,15 +85,5 @@ mod tests {
             assert!(!is_own_name(other, "db1.internal:7474"), "{other}");
         }
         assert!(!is_own_name("", ""), "no name is nobody's");
-    }
-
-    #[test]
-    fn the_own_machine_has_several_names() {
-        for own in ["localhost:3000", "127.0.0.1:1", "127.8.8.8", "[::1]:7474"] {
-            assert!(is_loopback(own), "{own}");
-        }
-        for other in ["10.0.0.1:1", "localhost.evil:1", "[::2]:1", ""] {
-            assert!(!is_loopback(other), "{other}");
-        }
     }
 }

@@ -147,7 +147,7 @@ class Admin:
 
     def _get_json(self, path: str, decoder: msgspec.json.Decoder[T], timeout_s: float) -> T:
         code, body = self.get(path, timeout_s)
-        if code in (401, 403):
+        if code in (401, 403, 429, 503):
             raise self._error(code, body)
         if code != 200:
             raise Unreachable(f"{self.address}: {body.strip()[:200]} ({code})")
@@ -175,13 +175,10 @@ class Admin:
     def _error(self, code: int, body: str) -> SamyamaError:
         message = f"{self.address}: {_error_message(body) or f'{body.strip()} ({code})'}"
         if code == 401:
-            # Nodes also use 401 when they have not checked the password at all.
-            if "not initialized" in body:
-                return Unavailable(message)
-            if "Too many failed" in body:
-                return AuthError(message, codes.AUTHENTICATION_RATE_LIMIT)
             hint = "" if self.login.auth else f"; set {PASSWORD_VARIABLE} to log in"
             return AuthError(message + hint)
+        if code == 429:
+            return AuthError(message, codes.AUTHENTICATION_RATE_LIMIT)
         if code == 410:
             return DatabaseGone(message)
         return Unavailable(message) if code == 409 or code >= 500 else Rejected(message)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ctypes
 import errno
 import os
 import socket
@@ -28,10 +27,6 @@ _SILENCE_MAX_S = 15.0
 class Connection:
     """Only the process that opened it can use or close it: a forked child shares the socket."""
 
-    # Module globals may already be cleared when `__del__` runs at exit.
-    _getpid = staticmethod(os.getpid)
-    _leak = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_IncRef", ctypes.pythonapi))
-
     def __init__(self, server: str, bolt: _core.Client) -> None:
         self.server, self._bolt, self._pid = server, bolt, os.getpid()
         #: Set if the connection comes from the pool, where the server may have closed it.
@@ -40,13 +35,8 @@ class Connection:
         self.waiting_since = float("inf")
         self._close_reason: str | None = None
 
-    def __del__(self) -> None:
-        if self._is_inherited():
-            # Freeing it would remove the socket from an epoll instance that the parent still waits on.
-            self._leak(self._bolt)
-
     def _is_inherited(self) -> bool:
-        return self._pid != self._getpid()
+        return self._pid != os.getpid()
 
     def call(self, request: Callable[[_core.Client], T]) -> T:
         """Send a request and wait for its reply."""

@@ -11,14 +11,12 @@ from typing import TypeVar
 
 from samyama.errors import AuthError, OutcomeUnknown, TransientError
 
-__all__ = ["DEFAULT_RETRY", "IDEMPOTENCY_KEY", "KEY_RETENTION_S", "Backoff", "Poll", "RetryPolicy"]
+__all__ = ["DEFAULT_RETRY", "IDEMPOTENCY_KEY", "Backoff", "Poll", "RetryPolicy"]
 
 T = TypeVar("T")
 
 #: The transaction metadata entry that makes a write safe to resend.
 IDEMPOTENCY_KEY = "samyama.idempotency_key"
-#: Servers remember an idempotency key for at least this long.
-KEY_RETENTION_S = 60.0
 _FIRST_PAUSE_S, _MAX_PAUSE_S = 0.002, 0.5
 _POLL_INTERVAL_S = 0.1
 

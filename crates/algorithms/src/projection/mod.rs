@@ -7,7 +7,7 @@ use samyama_exec::ExecError;
 use samyama_exec::expression::functions::excerpt;
 use samyama_graph::Value;
 
-use crate::array::{Array, number_of};
+use crate::array::Array;
 use crate::computation::Computation;
 
 /// Positions are 32 bits wide, and the maximum value means no node.
@@ -43,5 +43,5 @@ fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> 
 /// Returns an error message if the value is neither a number nor null.
 fn relationship_weight(key: &str, value: &Value, default: f64) -> Result<f64, String> {
     let wrong = || format!("the relationship property `{key}` must be a number, got {:.60}", excerpt(value));
-    if value.is_null() { Ok(default) } else { number_of(value).ok_or_else(wrong) }
+    if value.is_null() { Ok(default) } else { value.as_f64().ok_or_else(wrong) }
 }

@@ -214,6 +214,15 @@ impl Duration {
 }
 
 impl Value {
+    /// Returns an integer or a float as a float.
+    pub fn as_f64(&self) -> Option<f64> {
+        match *self {
+            Value::Integer(number) => Some(number as f64),
+            Value::Float(number) => Some(number),
+            _ => None,
+        }
+    }
+
     pub fn is_null(&self) -> bool {
         matches!(self, Value::Null)
     }

@@ -21,20 +21,12 @@ pub const PROCEDURES: &[Native] = &[Native {
     ..Native::read(page_rank)
 }];
 
-fn number_of(value: &Value) -> Option<f64> {
-    match value {
-        Value::Integer(number) => Some(*number as f64),
-        Value::Float(number) => Some(*number),
-        _ => None,
-    }
-}
-
 fn page_rank(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let mut options = OptionMap::new(&arguments[1], context);
     let filter = RelationshipFilter::parse(options.string("relationshipFilter")?.as_deref().unwrap_or(">"));
     let (weight_key, rounds) =
         (options.string("relationshipWeightProperty")?, options.count("maxIterations", 20)?);
-    let fraction = |value: &Value| number_of(value).filter(|number| (0.0..1.0).contains(number));
+    let fraction = |value: &Value| value.as_f64().filter(|number| (0.0..1.0).contains(number));
     let damping = options.read("dampingFactor", "at least 0 and less than 1", fraction)?.unwrap_or(0.85);
     let tolerance = options.read("tolerance", "at least 0 and less than 1", fraction)?.unwrap_or(1e-4);
     options.finish()?;
@@ -78,7 +70,7 @@ fn weighted_edges(
         let graph = context.graph_for(Read::Content(Entity::Relationship(step.relationship)));
         let weight = graph
             .property_key(name)
-            .and_then(|key| number_of(&graph.relationship_property(step.relationship, key)));
+            .and_then(|key| graph.relationship_property(step.relationship, key).as_f64());
         let wrong = || failed(context, &format!("each relationship needs a `{name}` from 0 to 1e150"));
         let weight = weight.filter(|weight| (0.0..=1e150).contains(weight)).ok_or_else(wrong)?;
         edges.extend((weight > 0.0).then_some((step.node, weight)));

@@ -119,7 +119,10 @@ impl RequestOrigin {
         }
         let client = LogonOrigin { address: self.peer, is_forwarded: false };
         let logged_on = security.log_on(&auth, client).await;
-        let principal = logged_on.map_err(|failure| log_on(&failure.message))?;
+        let principal = logged_on.map_err(|failure| match status_of(&failure) {
+            StatusCode::UNAUTHORIZED => log_on(&failure.message),
+            status => text(status, format!("{}\n", failure.message)),
+        })?;
         let identity = Identity::new(&security.authority, principal, false);
         let node_context = Arc::clone(&handlers.node_context);
         let permission =
@@ -173,6 +176,21 @@ impl RequestOrigin {
             return Some("cross-origin request rejected");
         }
         None
+    }
+}
+
+/// Returns the HTTP status for a failure.
+pub fn status_of(failure: &Failure) -> StatusCode {
+    let mut parts = failure.code.split('.').skip(1);
+    match (parts.next(), parts.next(), parts.next()) {
+        (_, _, Some("AuthenticationRateLimit")) => StatusCode::TOO_MANY_REQUESTS,
+        (_, _, Some("Forbidden" | "CredentialsExpired")) => StatusCode::FORBIDDEN,
+        (_, _, Some("DatabaseNotFound" | "TransactionNotFound")) => StatusCode::NOT_FOUND,
+        (_, _, Some("NotALeader")) => StatusCode::SERVICE_UNAVAILABLE,
+        (Some("ClientError"), Some("Security"), _) => StatusCode::UNAUTHORIZED,
+        (Some("ClientError"), ..) => StatusCode::BAD_REQUEST,
+        (Some("TransientError"), ..) => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
     }
 }
 

@@ -15,11 +15,11 @@ use hyper::header::{
 };
 use hyper::{Request, Response, StatusCode};
 use parking_lot::Mutex;
+use samyama_base::address::host_of;
 use samyama_config::TlsUse;
 use serde_json::json;
 
 use super::{Handlers, discovery, header, json, text};
-use crate::web_pages::host_of;
 
 const SETTINGS: &str = "settings.json";
 const INDEX: &str = "index.html";

@@ -123,7 +123,7 @@ struct Transactions {
 }
 
 impl RowCursor for Transactions {
-    fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+    fn next(&mut self, _: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
         if self.after >= self.last {
             return Ok(None);
         }

@@ -9,6 +9,8 @@ use samyama_exec::{ExecError, SecurityContext};
 use samyama_graph::{Action, Requirement};
 use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
+use crate::node::resources::SessionState;
+
 /// What the caller of a procedure may do in each database.
 pub(super) struct CallerPrivileges {
     catalog: Arc<SystemCatalog>,

@@ -1,6 +1,7 @@
 //! Procedures about the connections and transactions of this node.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;

@@ -92,17 +92,14 @@ impl InnerTransactions for CommitRequests {
 
 /// Changes a failure that follows committed batches. Its code must not be one after which drivers send the
 /// query again, because then these batches would run twice. Nor may it be `Terminated`, which says that nothing was done.
-pub(super) fn after_some(mut failure: Failure) -> Failure {
+pub(super) fn after_committed_batches(mut failure: Failure) -> Failure {
     let is_retried = failure.is_transient() || failure.code == failures::NOT_A_LEADER;
     if is_retried || failure.is_terminated() {
         failure.code = "Neo.DatabaseError.Statement.ExecutionFailed".into();
     }
-    let mut message = failure.message.replace("Run the transaction again", "A batch failed");
-    for claim in ["Nothing was done", "The statement had no effect", "Nothing was committed"] {
-        message = message.replace(claim, "This batch was not committed");
-    }
-    let message = message.replace("nothing was committed", "this batch was not committed");
-    failure.message = format!("{message} (Batches before this one are committed.)");
+    failure
+        .message
+        .push_str(" (This concerns only the current batch. Batches before this one are committed.)");
     failure.reporting_commit()
 }
 
@@ -149,7 +146,7 @@ impl ClientSession {
         let running = self.run_parts(pending, published.view.clone(), &mut done).await;
         running.map_err(|attempt_error| match attempt_error {
             _ if !done.has_begun => attempt_error,
-            error => after_some(error.into_failure()).into(),
+            error => after_committed_batches(error.into_failure()).into(),
         })
     }
 

@@ -10,10 +10,8 @@ use std::future::pending;
 use std::time::Instant;
 
 use samyama_api::Failure;
-use samyama_replica::writer::Refusal;
 
 use super::ClientSession;
-use super::pipeline::with_those_behind;
 use super::statement::ResultState;
 use crate::admit::options::TransactionSettings;
 use crate::failures::{self, timed_out};
@@ -53,9 +51,7 @@ impl ClientSession {
             }
             _ => None,
         });
-        failure.map_or_else(Failure::terminated, |failure| {
-            with_those_behind(failure, &Refusal::Unknown, self.pipeline.submitted())
-        })
+        failure.map_or_else(Failure::terminated, |failure| self.pipeline.extend_to_submitted(failure))
     }
 
     /// Returns when the open transaction or result has to end, and whether the client has set that limit.

@@ -63,9 +63,8 @@ impl Pipeline {
         self.submitted.len()
     }
 
-    /// Returns the failure for an unknown outcome. Submitted statements may have committed too, although Bolt ignores their requests.
-    pub fn unknown_outcome(&self) -> Failure {
-        let mut failure = crate::failures::unknown();
+    /// Extends a failure with an unknown outcome: the submitted statements may have committed too, although Bolt ignores their requests.
+    pub fn extend_to_submitted(&self, mut failure: Failure) -> Failure {
         if let count @ 1.. = self.submitted() {
             failure
                 .message

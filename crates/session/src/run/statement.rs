@@ -23,7 +23,7 @@ use samyama_replica::writer::Reply;
 use tokio::sync::oneshot;
 
 use super::ClientSession;
-use super::batches::after_some;
+use super::batches::after_committed_batches;
 use super::composite::CompositeTransaction;
 use super::forwarded::Forwarded;
 use super::result::Rows;
@@ -197,7 +197,7 @@ impl Running {
     /// Returns the failure for an error that comes while the rows are made.
     pub fn failure(&self, error: &ExecError) -> Failure {
         let failure = of_execution(error, self.settings.client_timeout);
-        if self.follows_batches() { after_some(failure) } else { failure }
+        if self.follows_batches() { after_committed_batches(failure) } else { failure }
     }
 
     /// Returns whether the statement has committed changes in batches.

@@ -88,7 +88,7 @@ impl ClientSession {
             }
             // Without a key, a retry could apply the write twice.
             Err(AttemptError::Unknown) if pending.submission.earlier_note().is_none() => {
-                return Err(AttemptError::Final(self.pipeline.unknown_outcome()));
+                return Err(AttemptError::Final(self.pipeline.extend_to_submitted(failures::unknown())));
             }
             Err(error) => return Err(error),
         };
@@ -126,7 +126,7 @@ impl ClientSession {
             (Ok(None), 0) => return Err(AttemptError::NotDone),
             (Err(error), 0) => return Err(of_read(&error).into()),
             // Later statements may have committed, so this one must not run again after them.
-            _ => return Err(self.pipeline.unknown_outcome().into()),
+            _ => return Err(self.pipeline.extend_to_submitted(failures::unknown()).into()),
         };
         let Answer { outcome, leader, proven, .. } = answer;
         let mut result = outcome.map_err(|error| {

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use samyama_api::Failure;
+use samyama_base::address::is_loopback;
 use samyama_config::{Authentication, Config};
 use samyama_replica::catalog::{SharedCatalog, SystemCatalog};
 
@@ -31,8 +32,9 @@ pub struct Authority {
 impl Authority {
     pub fn new(config: &Config, system: Arc<Database>, catalog: Arc<SharedCatalog>) -> Self {
         let listen = &config.listen;
-        let is_exposed =
-            ![&listen.bolt, &listen.peer, &listen.http].into_iter().all(|address| is_loopback(address));
+        let is_exposed = ![&listen.bolt, &listen.peer, &listen.http]
+            .into_iter()
+            .all(|address| address.is_empty() || is_loopback(address));
         Self {
             catalog,
             authentication: match config.security.authentication {
@@ -82,34 +84,6 @@ impl Authority {
                 self.catch_up(self.staleness_max).await;
             }
             tokio::time::sleep(RENEWAL_INTERVAL_MAX.min(self.staleness_max / 4)).await;
-        }
-    }
-}
-
-/// Returns whether only programs on this machine can reach an address such as `127.0.0.1:7687`. An empty address
-/// means not to listen.
-fn is_loopback(address: &str) -> bool {
-    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    let is_local = |ip: std::net::IpAddr| ip.to_canonical().is_loopback();
-    host.is_empty() && address.is_empty() || host == "localhost" || host.parse().is_ok_and(is_local)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_address_of_this_machine_alone_is_loopback() {
-        for local in
-            ["127.0.0.1:7687", "127.1.2.3:0", "localhost:1", "[::1]:7687", "[::ffff:127.0.0.1]:1", ""]
-        {
-            assert!(is_loopback(local), "{local}");
-        }
-        for open in
-            ["0.0.0.0:7687", "[::]:7687", "10.0.0.1:1", "db.example:7687", ":7687", "localhost.evil:1"]
-        {
-            assert!(!is_loopback(open), "{open}");
         }
     }
 }

@@ -8,6 +8,7 @@ use samyama_api::{Failure, OutputMemory, RunReply};
 use samyama_exec::expression::functions::to_text;
 use samyama_graph::{DateTime, Map, Value, Zone};
 
+use super::super::access::status_of;
 use super::arrow::ArrowBody;
 use super::media::Format;
 use super::request::{RequestedStatement, ResultContents};
@@ -50,21 +51,6 @@ struct ResultInProgress {
     contents: ResultContents,
     first_ms: Option<Value>,
     has_records: bool,
-}
-
-/// Returns the status of an answer that has nothing but this failure.
-pub fn status_of(failure: &Failure) -> StatusCode {
-    let mut parts = failure.code.split('.').skip(1);
-    match (parts.next(), parts.next(), parts.next()) {
-        (_, _, Some("AuthenticationRateLimit")) => StatusCode::TOO_MANY_REQUESTS,
-        (_, _, Some("Forbidden" | "CredentialsExpired")) => StatusCode::FORBIDDEN,
-        (_, _, Some("DatabaseNotFound" | "TransactionNotFound")) => StatusCode::NOT_FOUND,
-        (_, _, Some("NotALeader")) => StatusCode::SERVICE_UNAVAILABLE,
-        (Some("ClientError"), Some("Security"), _) => StatusCode::UNAUTHORIZED,
-        (Some("ClientError"), ..) => StatusCode::BAD_REQUEST,
-        (Some("TransientError"), ..) => StatusCode::SERVICE_UNAVAILABLE,
-        _ => StatusCode::INTERNAL_SERVER_ERROR,
-    }
 }
 
 impl AnswerDocument {

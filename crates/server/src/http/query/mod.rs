@@ -90,7 +90,7 @@ impl Rejection {
 
 impl From<Failure> for Rejection {
     fn from(failure: Failure) -> Self {
-        Self { status: document::status_of(&failure), failure }
+        Self { status: super::access::status_of(&failure), failure }
     }
 }
 

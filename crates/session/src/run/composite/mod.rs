@@ -26,6 +26,7 @@ use crate::admit::databases::closed;
 use crate::admit::options::TransactionSettings;
 use crate::failures::{invalid, of_execution};
 use crate::node::databases::DatabaseLookup;
+use crate::node::resources::SessionClient;
 
 pub use self::copies::copy_row;
 pub use self::transaction::CompositeTransaction;
@@ -48,9 +49,11 @@ impl ClientSession {
     ) -> Arc<CompositeTransaction> {
         let client = PartClient {
             node_context: Arc::clone(&self.client.node_context),
-            forwarder: Arc::clone(&self.forwarder),
-            info: complete_values(&self.client.info),
-            principal: self.client.identity.principal().clone(),
+            caller: SessionClient {
+                forwarder: Arc::clone(&self.forwarder),
+                info: complete_values(&self.client.info),
+                principal: self.client.identity.principal().clone(),
+            },
             memory: Arc::clone(&settings.database.memory),
         };
         let parent_session = Some(self.client.registration.own_transaction().client_session());

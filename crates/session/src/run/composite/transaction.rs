@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
-use samyama_api::{ConnectionInfo, Failure, TransactionOptions};
+use samyama_api::{Failure, TransactionOptions};
 use samyama_exec::{Constituents, Counters, ExecError, GraphQuery, GraphRows, SecurityContext, WaitLimits};
 use samyama_graph::Map;
 use samyama_raft::GroupId;
@@ -21,20 +21,17 @@ use super::place::{PartLocation, Remote};
 use crate::database::bookmark::merge_bookmarks;
 use crate::database::bookmark_prefix;
 use crate::failures;
-use crate::forward::Forwarder;
 use crate::limits::GRAPH_IMPORT_BYTES_FREE;
 use crate::node::NodeContext;
 use crate::node::databases::DatabaseLookup;
+use crate::node::resources::SessionClient;
 use crate::run::{ContainedSession, SessionFactory};
-use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
 
 /// What the sessions for the parts need.
 pub(super) struct PartClient {
     pub node_context: Arc<NodeContext>,
-    pub forwarder: Arc<Forwarder>,
-    pub info: Arc<ConnectionInfo>,
-    pub principal: Principal,
+    pub caller: SessionClient,
     pub memory: Arc<TenantMemory>,
 }
 
@@ -91,7 +88,8 @@ impl CompositeTransaction {
     }
 
     fn open(&self, database: &Arc<str>, read_only: bool, earlier: Option<Part>) -> Part {
-        let PartClient { node_context, forwarder, info, principal, memory } = &self.client;
+        let PartClient { node_context, caller: SessionClient { forwarder, info, principal }, memory } =
+            &self.client;
         let (node_context, forwarder, info) =
             (Arc::clone(node_context), Arc::clone(forwarder), Arc::clone(info));
         let place = match node_context.database(database) {
