@@ -68,7 +68,7 @@ impl Pipeline {
         if let count @ 1.. = self.submitted() {
             failure
                 .message
-                .push_str(&format!(" The same holds for the next {count} statements on this connection."));
+                .push_str(&format!(" The same applies to the next {count} statements on this connection."));
         }
         failure
     }
