@@ -2,6 +2,8 @@
 
 use samyama_graph::{Map, Value};
 
+use crate::{codes, gql};
+
 /// Longer messages are truncated: they can quote a value of any size, and stay in memory until the client
 /// reads them.
 const MESSAGE_BYTES_MAX: usize = 16 * 1024;
@@ -134,14 +136,14 @@ impl Failure {
 
     /// A protocol violation.
     pub fn invalid_request(message: impl Into<String>) -> Self {
-        Self::new("Neo.ClientError.Request.Invalid", "08N06", message)
+        Self::new(codes::INVALID_REQUEST, gql::PROTOCOL_ERROR, message)
     }
 
     /// The client sent more data than the server has memory for.
     pub fn out_of_memory() -> Self {
         Self::new(
-            "Neo.TransientError.General.MemoryPoolOutOfMemoryError",
-            "51N73",
+            codes::MEMORY_POOL_OUT_OF_MEMORY_ERROR,
+            gql::LIMIT_REACHED,
             "The server has no memory left for this message (limits.memory_bytes_max). It was not \
              processed. Retry later, or send less data.",
         )
@@ -150,8 +152,8 @@ impl Failure {
     /// The statement was terminated by RESET or an operator. Backends return this from an interrupted call.
     pub fn terminated() -> Self {
         Self::new(
-            "Neo.ClientError.Transaction.Terminated",
-            "25N14",
+            codes::TERMINATED,
+            gql::TERMINATED,
             "The transaction was terminated: the client reset it, an operator stopped it, or the node had \
              to reclaim the memory held by its snapshot.",
         )
@@ -174,7 +176,7 @@ impl Failure {
     }
 
     pub fn is_terminated(&self) -> bool {
-        self.code.ends_with(".Transaction.Terminated")
+        self.code == codes::TERMINATED
     }
 
     /// Returns the standard description of the GQL status, which the drivers show.

@@ -1,7 +1,9 @@
 //! The interface between protocols and sessions: requests, replies and failures. `samyama-session` implements
 //! [`Session`]. The Bolt server and the embedded API call it.
 
+pub mod codes;
 mod failure;
+pub mod gql;
 mod output_memory;
 
 use std::convert::Infallible;

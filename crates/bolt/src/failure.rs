@@ -1,16 +1,13 @@
 //! Protocol-level failures, and the FAILURE encoding of each protocol version.
 
-use samyama_api::Failure;
+use samyama_api::{Failure, codes, gql};
 use samyama_graph::entity_records::NoEntities;
 use samyama_graph::{Map, Value};
 
 use crate::packstream::{EncodeError, Encoder, write_value};
 use crate::version::{Dialect, Version};
 
-/// The fallback GQL status.
-pub const GQL_STATUS_UNKNOWN: &str = "50N42";
-
-/// Maximum nesting depth of diagnostic records. The server never generates deeper ones.
+/// How deep diagnostic records may be nested. Only this project writes them, and none is nested deeper.
 const DIAGNOSTICS_DEPTH_MAX: usize = 16;
 
 /// Writes FAILURE metadata for the given protocol version.
@@ -27,7 +24,11 @@ pub(crate) fn write_failure(
         encoder.string("message");
         encoder.string(&failure.message);
         encoder.string("gql_status");
-        encoder.string(if failure.gql_status.is_empty() { GQL_STATUS_UNKNOWN } else { &failure.gql_status });
+        encoder.string(if failure.gql_status.is_empty() {
+            gql::UNEXPECTED_ERROR
+        } else {
+            &failure.gql_status
+        });
         encoder.string("description");
         encoder.string(&failure.description());
         encoder.string("diagnostic_record");
@@ -63,12 +64,12 @@ pub(crate) fn read_failure(mut dictionary: Map) -> Failure {
     };
     let code = text("neo4j_code").or_else(|| text("code"));
     let message = text("message").unwrap_or_else(|| "the server gave no message".to_owned());
-    let gql_status = text("gql_status").unwrap_or_else(|| GQL_STATUS_UNKNOWN.to_owned());
+    let gql_status = text("gql_status").unwrap_or_else(|| gql::UNEXPECTED_ERROR.to_owned());
     text("description");
     let diagnostics = match dictionary.remove("diagnostic_record") {
         Some(Value::Map(record)) => Map::clone(&record),
         _ => dictionary,
     };
-    let code = code.unwrap_or_else(|| "Neo.DatabaseError.General.UnknownError".to_owned());
+    let code = code.unwrap_or_else(|| codes::UNKNOWN_ERROR.to_owned());
     Failure { code, gql_status, message, diagnostics }
 }

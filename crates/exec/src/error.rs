@@ -3,6 +3,8 @@
 //! There is one constructor for each combination of type, detail and code, so that callers do
 //! not write codes themselves.
 
+use samyama_api::{codes, gql};
+
 /// The kind of an error, for code that must react to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
@@ -57,22 +59,22 @@ impl ExecError {
     /// A TypeError with the given detail (`InvalidArgumentValue`, `InvalidArgumentType`,
     /// `InvalidPropertyType`, ...).
     pub fn type_error(detail: &'static str, message: impl Into<String>) -> Self {
-        Self::query("TypeError", detail, "Neo.ClientError.Statement.TypeError", "22N01", message)
+        Self::query("TypeError", detail, codes::TYPE_ERROR, gql::INVALID_TYPE, message)
     }
 
     /// An ArgumentError with the given detail (`InvalidArgumentType`, `NumberOutOfRange`, ...).
     pub fn argument_error(detail: &'static str, message: impl Into<String>) -> Self {
-        Self::query("ArgumentError", detail, "Neo.ClientError.Statement.ArgumentError", "22003", message)
+        Self::query("ArgumentError", detail, codes::ARGUMENT_ERROR, gql::OUT_OF_RANGE, message)
     }
 
     pub fn integer_overflow(message: impl Into<String>) -> Self {
-        let code = "Neo.ClientError.Statement.ArithmeticError";
-        Self::query("ArithmeticError", "IntegerOverflow", code, "22N28", message)
+        let code = codes::ARITHMETIC_ERROR;
+        Self::query("ArithmeticError", "IntegerOverflow", code, gql::OVERFLOW_ERROR, message)
     }
 
     pub fn division_by_zero() -> Self {
-        let code = "Neo.ClientError.Statement.ArithmeticError";
-        Self::query("ArithmeticError", "DivisionByZero", code, "22012", "/ by zero")
+        let code = codes::ARITHMETIC_ERROR;
+        Self::query("ArithmeticError", "DivisionByZero", code, gql::DIVISION_BY_ZERO, "/ by zero")
     }
 
     /// An error for which the TCK has no name.
@@ -83,7 +85,7 @@ impl ExecError {
     /// A SyntaxError that is only found at run time, for example when a parameter gives an invalid
     /// value for SKIP or LIMIT.
     pub fn syntax_error(detail: &'static str, message: impl Into<String>) -> Self {
-        Self::query("SyntaxError", detail, "Neo.ClientError.Statement.SyntaxError", "42001", message)
+        Self::query("SyntaxError", detail, codes::SYNTAX_ERROR, gql::INVALID_SYNTAX, message)
     }
 
     /// A statement on a composite database passes a node, relationship or path to another graph.
@@ -95,8 +97,8 @@ impl ExecError {
         Self::query(
             "TypeError",
             "InvalidArgumentValue",
-            "Neo.ClientError.Statement.TypeError",
-            "22N16",
+            codes::TYPE_ERROR,
+            gql::INVALID_IMPORT_VALUE,
             message,
         )
     }
@@ -104,8 +106,8 @@ impl ExecError {
     /// USE or a function names a graph that the composite database does not have.
     pub fn graph_not_found(name: &str) -> Self {
         let message = format!("Graph not found: {name}. `RETURN graph.names()` lists the available graphs.");
-        let code = "Neo.ClientError.Database.DatabaseNotFound";
-        Self::query("EntityNotFound", "", code, "42N01", message)
+        let code = codes::DATABASE_NOT_FOUND;
+        Self::query("EntityNotFound", "", code, gql::NO_SUCH_CONSTITUENT, message)
     }
 
     /// The id passed to `graph.byElementId` does not belong to any constituent graph.
@@ -113,8 +115,8 @@ impl ExecError {
         let message = format!(
             "No database is corresponding to `graph.byElementId({element_id})`. Verify that the elementId is correct."
         );
-        let code = "Neo.ClientError.Database.DatabaseNotFound";
-        Self::query("EntityNotFound", "", code, "42NA7", message)
+        let code = codes::DATABASE_NOT_FOUND;
+        Self::query("EntityNotFound", "", code, gql::REFERENCED_DATABASE_NOT_FOUND, message)
     }
 
     /// A statement on a composite database names a database that has no alias there.
@@ -124,7 +126,7 @@ impl ExecError {
              '{name}' while connected to '{composite}'. Create an alias for it: CREATE ALIAS {composite}.x FOR DATABASE \
              {name}."
         );
-        Self::query("SemanticError", "", "Neo.ClientError.Statement.SemanticError", "42N05", message)
+        Self::query("SemanticError", "", codes::SEMANTIC_ERROR, gql::STANDARD_DATABASE_ACCESS, message)
     }
 
     /// A transaction on a composite database writes to a second graph.
@@ -133,7 +135,7 @@ impl ExecError {
             "Writing to more than one database per transaction is not allowed. Attempted write to \
              {attempt}, currently writing to {current}. Write to {attempt} in a separate transaction."
         );
-        Self::query("SemanticError", "", "Neo.ClientError.Statement.AccessMode", "42N03", message)
+        Self::query("SemanticError", "", codes::ACCESS_MODE, gql::WRITING_TO_MULTIPLE_GRAPHS, message)
     }
 
     /// A composite transaction writes to a graph after reading too much of it.
@@ -147,38 +149,38 @@ impl ExecError {
     /// The feature requires a composite database.
     pub fn only_on_composite(what: &str) -> Self {
         let message = format!("{what} is only supported on composite databases.");
-        Self::query("SemanticError", "", "Neo.ClientError.Statement.SemanticError", "42N72", message)
+        Self::query("SemanticError", "", codes::SEMANTIC_ERROR, gql::GRAPH_FUNCTION_NEEDS_COMPOSITE, message)
     }
 
     /// A statement accessed the graph of a composite database, which has none.
     pub fn no_graph_here() -> Self {
         let message = "Graph access operations are not supported on composite databases. Select a graph with USE \
              first.";
-        let code = "Neo.ClientError.Statement.UnsupportedOperationError";
-        Self::query("SemanticError", "", code, "42NA1", message)
+        let code = codes::UNSUPPORTED_OPERATION_ERROR;
+        Self::query("SemanticError", "", code, gql::GRAPH_ACCESS_ON_COMPOSITE, message)
     }
 
     /// The query used the properties or labels of an entity that this transaction has deleted.
     pub fn deleted_entity(kind: &str, id: u64) -> Self {
         let message = format!("{kind} with id {id} has been deleted in this transaction");
-        let code = "Neo.ClientError.Statement.EntityNotFound";
-        Self::query("EntityNotFound", "DeletedEntityAccess", code, "25N13", message)
+        let code = codes::ENTITY_NOT_FOUND;
+        Self::query("EntityNotFound", "DeletedEntityAccess", code, gql::ENTITY_DELETED, message)
     }
 
     /// The query used an entity of the schema graph like a stored one.
     pub(crate) fn virtual_entity() -> Self {
         let message = "The entities of the schema graph are virtual. Return them, or read them with apoc.any.property().";
-        Self::query("EntityNotFound", "", "Neo.ClientError.Statement.EntityNotFound", "25N13", message)
+        Self::query("EntityNotFound", "", codes::ENTITY_NOT_FOUND, gql::ENTITY_DELETED, message)
     }
 
     pub fn missing_parameter(name: &str) -> Self {
         let message = format!("Expected parameter(s): {name}");
-        let code = "Neo.ClientError.Statement.ParameterMissing";
-        Self::query("ParameterMissing", "MissingParameter", code, "42N51", message)
+        let code = codes::PARAMETER_MISSING;
+        Self::query("ParameterMissing", "MissingParameter", code, gql::INVALID_PARAMETER, message)
     }
 
     pub fn semantic_error(detail: &'static str, message: impl Into<String>) -> Self {
-        Self::query("SemanticError", detail, "Neo.ClientError.Statement.SemanticError", "42N51", message)
+        Self::query("SemanticError", detail, codes::SEMANTIC_ERROR, gql::INVALID_PARAMETER, message)
     }
 
     /// DELETE removed a node that still has relationships. This is checked when the statement ends.
@@ -189,8 +191,8 @@ impl ExecError {
         );
         ExecError {
             kind: ErrorKind::ConstraintViolation,
-            code: "Neo.ClientError.Schema.ConstraintValidationFailed",
-            gql_status: "22N79",
+            code: codes::CONSTRAINT_VALIDATION_FAILED,
+            gql_status: gql::UNIQUENESS_VIOLATED,
             error_type: "ConstraintVerificationFailed",
             detail: "DeleteConnectedNode",
             message,
@@ -199,14 +201,14 @@ impl ExecError {
 
     /// Permission denied.
     pub fn forbidden(message: impl Into<String>) -> Self {
-        Self::query("SecurityError", "Forbidden", "Neo.ClientError.Security.Forbidden", "42NFF", message)
+        Self::query("SecurityError", "Forbidden", codes::FORBIDDEN, gql::ACCESS_DENIED, message)
     }
 
     pub fn constraint_violation(message: impl Into<String>) -> Self {
         ExecError {
             kind: ErrorKind::ConstraintViolation,
-            code: "Neo.ClientError.Schema.ConstraintValidationFailed",
-            gql_status: "22N79",
+            code: codes::CONSTRAINT_VALIDATION_FAILED,
+            gql_status: gql::UNIQUENESS_VIOLATED,
             error_type: "ConstraintValidationFailed",
             detail: "",
             message: message.into(),
@@ -218,8 +220,8 @@ impl ExecError {
             "There is no procedure with the name `{name}` registered for this database instance. Please ensure you've \
              spelled the procedure name correctly and that the procedure is properly deployed."
         );
-        let code = "Neo.ClientError.Procedure.ProcedureNotFound";
-        Self::query("ProcedureError", "ProcedureNotFound", code, "42N08", message)
+        let code = codes::PROCEDURE_NOT_FOUND;
+        Self::query("ProcedureError", "ProcedureNotFound", code, gql::NO_SUCH_PROCEDURE, message)
     }
 
     /// A function or procedure failed. The message follows Neo4j's format for plugin exceptions, which some
@@ -227,16 +229,16 @@ impl ExecError {
     pub fn call_failed(what: &str, name: &str, message: &str) -> Self {
         let message =
             format!("Failed to invoke {what} `{name}`: Caused by: java.lang.RuntimeException: {message}");
-        let code = "Neo.ClientError.Procedure.ProcedureCallFailed";
-        Self::query("ProcedureError", "ProcedureCallFailed", code, "52N37", message)
+        let code = codes::PROCEDURE_CALL_FAILED;
+        Self::query("ProcedureError", "ProcedureCallFailed", code, gql::PROCEDURE_EXECUTION_ERROR, message)
     }
 
     /// A query exceeded a limit: memory, list length, string length or nesting. Not retryable.
     pub fn memory_limit(message: impl Into<String>) -> Self {
         ExecError {
             kind: ErrorKind::MemoryLimit,
-            code: "Neo.ClientError.General.TransactionOutOfMemoryError",
-            gql_status: "51N73",
+            code: codes::TRANSACTION_OUT_OF_MEMORY_ERROR,
+            gql_status: gql::LIMIT_REACHED,
             error_type: "TransactionOutOfMemoryError",
             detail: "",
             message: message.into(),
@@ -249,7 +251,7 @@ impl ExecError {
             "The graph and the running statements together need more memory than limits.memory_bytes_max \
              ({bytes_max} bytes). This statement had no effect. Retry under lower load, or raise the limit."
         );
-        let code = "Neo.TransientError.General.MemoryPoolOutOfMemoryError";
+        let code = codes::MEMORY_POOL_OUT_OF_MEMORY_ERROR;
         ExecError { code, error_type: "MemoryPoolOutOfMemoryError", ..Self::memory_limit(message) }
     }
 
@@ -264,31 +266,34 @@ impl ExecError {
              is reserved for reads and deletes. The statement had no effect. Delete data, or raise the \
              limit if the machine has enough memory."
         );
-        let code = "Neo.TransientError.General.OutOfMemoryError";
+        let code = codes::OUT_OF_MEMORY_ERROR;
         ExecError { code, error_type: "OutOfMemoryError", ..Self::memory_limit(message) }
     }
 
     /// A value or a query nests more deeply than allowed.
     pub fn too_deep(message: impl Into<String>) -> Self {
-        let code = "Neo.ClientError.Statement.ArgumentError";
-        ExecError { code, gql_status: "22003", error_type: "ArgumentError", ..Self::memory_limit(message) }
+        let code = codes::ARGUMENT_ERROR;
+        ExecError {
+            code,
+            gql_status: gql::OUT_OF_RANGE,
+            error_type: "ArgumentError",
+            ..Self::memory_limit(message)
+        }
     }
 
     /// The database has reached one of its fixed limits, which no setting can change.
     pub fn database_full(limit: &str, value: u64) -> Self {
         let (code, what) = match limit {
-            "labels_max" => ("Neo.DatabaseError.Schema.TokenLimitReached", "label names"),
-            "relationship_types_max" => {
-                ("Neo.DatabaseError.Schema.TokenLimitReached", "relationship type names")
-            }
-            "property_keys_max" => ("Neo.DatabaseError.Schema.TokenLimitReached", "property names"),
-            "nodes_max" => ("Neo.DatabaseError.Statement.ExecutionFailed", "node ids"),
-            _ => ("Neo.DatabaseError.Statement.ExecutionFailed", "relationship ids"),
+            "labels_max" => (codes::TOKEN_LIMIT_REACHED, "label names"),
+            "relationship_types_max" => (codes::TOKEN_LIMIT_REACHED, "relationship type names"),
+            "property_keys_max" => (codes::TOKEN_LIMIT_REACHED, "property names"),
+            "nodes_max" => (codes::EXECUTION_FAILED, "node ids"),
+            _ => (codes::EXECUTION_FAILED, "relationship ids"),
         };
         ExecError {
             kind: ErrorKind::Query,
             code,
-            gql_status: "50N42",
+            gql_status: gql::UNEXPECTED_ERROR,
             error_type: "",
             detail: "",
             message: format!(
@@ -301,8 +306,8 @@ impl ExecError {
     pub fn timed_out() -> Self {
         ExecError {
             kind: ErrorKind::TimedOut,
-            code: "Neo.ClientError.Transaction.TransactionTimedOut",
-            gql_status: "50N42",
+            code: codes::TIMED_OUT,
+            gql_status: gql::UNEXPECTED_ERROR,
             error_type: "TransactionTimedOut",
             detail: "",
             message: "The transaction has not completed within the specified timeout. Raise the timeout or make the \
@@ -314,8 +319,8 @@ impl ExecError {
     pub fn cancelled() -> Self {
         ExecError {
             kind: ErrorKind::Cancelled,
-            code: "Neo.ClientError.Transaction.Terminated",
-            gql_status: "25N14",
+            code: codes::TERMINATED,
+            gql_status: gql::TERMINATED,
             error_type: "Terminated",
             detail: "",
             message: "The transaction has been terminated.".to_owned(),
@@ -325,8 +330,8 @@ impl ExecError {
     pub fn budget_spent() -> Self {
         ExecError {
             kind: ErrorKind::BudgetSpent,
-            code: "Neo.DatabaseError.Statement.ExecutionFailed",
-            gql_status: "50N42",
+            code: codes::EXECUTION_FAILED,
+            gql_status: gql::UNEXPECTED_ERROR,
             error_type: "BudgetSpent",
             detail: "",
             message: "the statement exhausted its time slice on the writer".to_owned(),
@@ -336,8 +341,8 @@ impl ExecError {
     pub fn internal(message: impl Into<String>) -> Self {
         ExecError {
             kind: ErrorKind::Internal,
-            code: "Neo.DatabaseError.Statement.ExecutionFailed",
-            gql_status: "50N42",
+            code: codes::EXECUTION_FAILED,
+            gql_status: gql::UNEXPECTED_ERROR,
             error_type: "InternalError",
             detail: "",
             message: message.into(),

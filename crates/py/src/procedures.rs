@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyCFunction;
-use samyama_api::RecordSink;
+use samyama_api::{RecordSink, codes, gql};
 use samyama_exec::procedure::{Declaration, ProcedureContext, ProcedureRows, RowCursor};
 use samyama_exec::{CompiledText, Entity, ExecError, InnerOutcome, Read};
 use samyama_graph::{Map, Value};
@@ -69,7 +69,7 @@ fn named_queries(document: &[u8]) -> PyResult<Vec<Arc<dyn SessionProcedure>>> {
 
 fn too_many_calls() -> ExecError {
     let why = "Too many Python procedure calls are open on this node. Read their results, or try again.";
-    ExecError::database_error("Neo.TransientError.Request.NoThreadsAvailable", "51N73", why)
+    ExecError::database_error(codes::NO_THREADS_AVAILABLE, gql::LIMIT_REACHED, why)
 }
 
 fn invalid(error: impl ToString) -> PyErr {

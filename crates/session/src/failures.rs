@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use samyama_api::Failure;
+use samyama_api::{Failure, codes, gql};
 use samyama_base::panics::{Fatal, PanicId};
 use samyama_exec::{ErrorKind, ExecError};
 use samyama_graph::{Map, Value};
@@ -18,26 +18,8 @@ use samyama_replica::limits::ANSWERS_ROWS_BYTES_MAX;
 use crate::compile::frontend::CompileError;
 
 pub use samyama_replica::writer::failures::{
-    COMMIT_FAILED, LEASE_EXPIRED, NO_ROOM, STALE_KEY, UNAVAILABLE, no_leader, of_refusal, panicked,
-    read_only_database, timed_out, timed_out_waiting, unknown,
+    no_leader, of_refusal, panicked, read_only_database, timed_out, timed_out_waiting, unknown,
 };
-
-/// The code for a member that has forwarded a write to this node, although this node does not lead.
-pub const NOT_A_LEADER: &str = "Neo.ClientError.Cluster.NotALeader";
-/// The code for a database that is not there.
-pub const DATABASE_NOT_FOUND: &str = "Neo.ClientError.Database.DatabaseNotFound";
-/// The code for a database that exists and cannot be used at present.
-pub const DATABASE_UNAVAILABLE: &str = "Neo.TransientError.Database.DatabaseUnavailable";
-/// The code that tells another member that nothing with its key has taken effect, and nothing will.
-pub const ABANDONED: &str = "Neo.TransientError.Transaction.Outdated";
-
-/// The code for what the user has no privilege for.
-pub const FORBIDDEN: &str = "Neo.ClientError.Security.Forbidden";
-/// The code for a user who has to choose a new password first.
-pub const CREDENTIALS_EXPIRED: &str = "Neo.ClientError.Security.CredentialsExpired";
-pub const FORBIDDEN_STATUS: &str = "42NFF";
-/// The code for a client that has not logged on, or not with the right password.
-pub const UNAUTHORIZED: &str = "Neo.ClientError.Security.Unauthorized";
 
 /// Adds a text to a diagnostic record, unless it is empty.
 fn note(diagnostics: &mut Map, key: &str, text: &str) {
@@ -49,7 +31,7 @@ fn note(diagnostics: &mut Map, key: &str, text: &str) {
 /// Returns the failure for a statement that names an alias, on a node that is behind with the list of databases.
 pub fn list_behind() -> Failure {
     let message = "Nothing was done: this node is behind, and does not know the current alias or home database. Use another node.";
-    Failure::new(UNAVAILABLE, "08N09", message)
+    Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, message)
 }
 
 /// Returns the failure for a statement that belongs to another database than those before it in its transaction.
@@ -58,7 +40,7 @@ pub fn another_database(open: &str, wanted: &str) -> Failure {
         "Accessing more than one database per transaction is not allowed. Attempted access to {wanted}, \
          currently using {open}. Run the statement in a separate transaction."
     );
-    Failure::new("Neo.ClientError.Statement.AccessMode", "42NA5", message)
+    Failure::new(codes::ACCESS_MODE, gql::MULTIPLE_GRAPHS, message)
 }
 
 /// Returns the failure for a statement that uses an alias after its transaction has run an administration command.
@@ -66,20 +48,20 @@ pub fn alias_after_command(alias: &str) -> Failure {
     let message = format!(
         "The alias `{alias}` cannot be used in a transaction that has run an administration command. Commit that first."
     );
-    Failure::new("Neo.ClientError.Statement.AccessMode", "42NA5", message)
+    Failure::new(codes::ACCESS_MODE, gql::MULTIPLE_GRAPHS, message)
 }
 
 /// Returns the failure for a statement that names several graphs, but is not on a composite database.
 pub fn several_graphs(name: &str, is_dynamic: bool) -> Failure {
     let (what, status) = if is_dynamic {
-        ("Dynamic graph lookup not allowed here.", "42N72")
+        ("Dynamic graph lookup not allowed here.", gql::GRAPH_FUNCTION_NEEDS_COMPOSITE)
     } else {
-        ("Multiple graphs in the same query not allowed here.", "42NA5")
+        ("Multiple graphs in the same query not allowed here.", gql::MULTIPLE_GRAPHS)
     };
     let message = format!(
         "{what} This feature is only available on composite databases.\nAttempted to access graph {name}"
     );
-    Failure::new("Neo.ClientError.Statement.SyntaxError", status, message)
+    Failure::new(codes::SYNTAX_ERROR, status, message)
 }
 
 /// Returns the failure for a transaction on a composite database if one of its graphs has become another database.
@@ -87,15 +69,15 @@ pub fn graph_changed(name: &str) -> Failure {
     let message = format!(
         "Run the transaction again: `{name}` now refers to a different database; nothing was committed."
     );
-    Failure::new("Neo.TransientError.Transaction.Outdated", "25N11", message)
+    Failure::new(codes::OUTDATED, gql::CONFLICT, message)
 }
 
 /// Returns the failure for a transaction on a composite database that has read other data in a graph than are there
 /// when it begins to write to that graph.
 pub fn changed_since_read() -> Failure {
     Failure::new(
-        "Neo.TransientError.Transaction.Outdated",
-        "25N11",
+        codes::OUTDATED,
+        gql::CONFLICT,
         "Run the transaction again: data that it read in the graph it writes to has changed; nothing was committed.",
     )
 }
@@ -103,8 +85,8 @@ pub fn changed_since_read() -> Failure {
 /// Turns the failure of a statement that another statement runs into an error of that one.
 pub fn as_error(failure: Failure) -> ExecError {
     let kind = match failure.code.as_str() {
-        "Neo.ClientError.Transaction.Terminated" => ErrorKind::Cancelled,
-        code if code.starts_with("Neo.ClientError.Transaction.TransactionTimedOut") => ErrorKind::TimedOut,
+        codes::TERMINATED => ErrorKind::Cancelled,
+        code if code.starts_with(codes::TIMED_OUT) => ErrorKind::TimedOut,
         _ => ErrorKind::Query,
     };
     let detail = |key| match failure.diagnostics.get(key) {
@@ -166,14 +148,14 @@ pub fn panicked_in_commit(id: PanicId) -> Failure {
         "An internal error occurred, and the outcome of the transaction is unknown. Check before you run it again. \
          Please report this bug with the statement and entry {id} of the node's log."
     );
-    Failure::new(COMMIT_FAILED, "08007", what)
+    Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, what)
 }
 
 /// Returns the failure for `CALL { } IN TRANSACTIONS` if the node that ran it is lost.
 pub fn unknown_batches(node: u64, why: &str) -> Failure {
     Failure::new(
-        COMMIT_FAILED,
-        "08007",
+        codes::COMMIT_FAILED,
+        gql::OUTCOME_UNKNOWN,
         format!(
             "Node {node}, which ran the batches, was lost ({why}). The reported batches are committed; the outcome of the \
              running batch is unknown."
@@ -184,8 +166,8 @@ pub fn unknown_batches(node: u64, why: &str) -> Failure {
 /// Returns the failure for a write that was committed, if only a part of its rows has reached the client.
 pub fn rows_lost(sent: u64) -> Failure {
     Failure::new(
-        COMMIT_FAILED,
-        "08007",
+        codes::COMMIT_FAILED,
+        gql::OUTCOME_UNKNOWN,
         format!(
             "The node that sent the result was lost after row {sent}, and the remaining rows were not retained. The \
              statement is committed: do not run it again."
@@ -196,8 +178,8 @@ pub fn rows_lost(sent: u64) -> Failure {
 /// Returns the failure for a forwarded write whose answer does not fit into the memory of this node.
 pub fn rows_too_large() -> Failure {
     Failure::new(
-        COMMIT_FAILED,
-        "08007",
+        codes::COMMIT_FAILED,
+        gql::OUTCOME_UNKNOWN,
         "This node has no memory left for the leader's response. The statement is probably committed: check that \
          before you run it again. Return smaller rows, or connect with neo4j:// so that writes go to the leader.",
     )
@@ -212,28 +194,28 @@ pub fn after_commit(cause: &Failure, pipelined: usize) -> Failure {
     // The rest of a message may say that nothing was done, or advise a retry.
     let reason = cause.message.split_inclusive(". ").next().unwrap_or_default().trim_end();
     message += &format!(" Its result could not be delivered: {reason}");
-    Failure::new(COMMIT_FAILED, "08007", message).reporting_commit()
+    Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, message).reporting_commit()
 }
 
 /// Returns the failure for a write that was committed before it was interrupted.
 pub fn terminated_after_commit() -> Failure {
     let message =
         "The statement was terminated while its rows were being sent. It is committed: do not run it again.";
-    Failure::new(COMMIT_FAILED, "08007", message)
+    Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, message)
 }
 
 /// Returns the failure for a write that was interrupted after it was passed to the writer or to another member.
 pub fn terminated_in_flight() -> Failure {
     let message = "The statement was terminated while it ran on the leader, and its outcome is unknown. Check before you run it \
      again.";
-    Failure::new(COMMIT_FAILED, "08007", message)
+    Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, message)
 }
 
 /// Returns the failure for a statement that was done before under the same key, if its rows are not kept.
 pub fn rows_not_kept(index: LogIndex) -> Failure {
     Failure::new(
-        "Neo.DatabaseError.Statement.ExecutionFailed",
-        "50N42",
+        codes::EXECUTION_FAILED,
+        gql::UNEXPECTED_ERROR,
         format!(
             "The statement was committed before, under the same key, at log index {index}. Its rows were not retained: \
              they exceed {ANSWERS_ROWS_BYTES_MAX} bytes or nest too deeply, or the user's read privileges have changed. \
@@ -246,8 +228,8 @@ pub fn rows_not_kept(index: LogIndex) -> Failure {
 /// Returns the failure for an idempotency key that the client has used for another transaction before.
 pub fn key_misused(key: &str) -> Failure {
     Failure::new(
-        "Neo.ClientError.Statement.ArgumentError",
-        "22G03",
+        codes::ARGUMENT_ERROR,
+        gql::INVALID_VALUE_TYPE,
         format!(
             "The idempotency key `{key}` was used before, by a committed transaction with different statements or \
              parameters. This transaction was not run."
@@ -265,14 +247,18 @@ pub fn key_on_batches() -> Failure {
 
 /// Returns the answer to another member that nothing with its key has taken effect, and nothing will.
 pub fn abandoned() -> Failure {
-    Failure::new(ABANDONED, "25N11", "The forwarding member abandoned the transaction; nothing was done.")
+    Failure::new(
+        codes::OUTDATED,
+        gql::CONFLICT,
+        "The forwarding member abandoned the transaction; nothing was done.",
+    )
 }
 
 /// Returns the failure for a transaction that is lost together with its leader.
 pub fn leader_lost() -> Failure {
     Failure::new(
-        LEASE_EXPIRED,
-        "25N11",
+        codes::LEASE_EXPIRED,
+        gql::CONFLICT,
         "Run the transaction again: its leader was lost; nothing was committed.",
     )
 }
@@ -281,23 +267,27 @@ pub fn leader_lost() -> Failure {
 /// other answers than the client was told.
 pub fn another_answer() -> Failure {
     Failure::new(
-        "Neo.TransientError.Transaction.Outdated",
-        "25N11",
+        codes::OUTDATED,
+        gql::CONFLICT,
         "Run the transaction again: its leader was lost, and replaying it on the new leader gave different results; \
          nothing was committed.",
     )
 }
 
 pub fn not_a_leader(node: u64, leader: u64) -> Failure {
-    Failure::new(NOT_A_LEADER, "08N07", format!("Node {node} is not the leader; node {leader} is."))
+    Failure::new(
+        codes::NOT_A_LEADER,
+        gql::NOT_THE_LEADER,
+        format!("Node {node} is not the leader; node {leader} is."),
+    )
 }
 
 /// Returns whether the failure of another node says that nothing was done there and nothing will be, and that
 /// the next leader may do it.
 pub fn is_not_done(failure: &Failure) -> bool {
     match failure.code.as_str() {
-        NOT_A_LEADER | LEASE_EXPIRED => true,
-        UNAVAILABLE => failure.gql_status != NO_ROOM,
+        codes::NOT_A_LEADER | codes::LEASE_EXPIRED => true,
+        codes::UNAVAILABLE => failure.gql_status != gql::LIMIT_REACHED,
         _ => false,
     }
 }
@@ -305,15 +295,19 @@ pub fn is_not_done(failure: &Failure) -> bool {
 /// Returns the failure for clients that begin something on a node that is being stopped. Another node can do
 /// it.
 pub fn stopping() -> Failure {
-    Failure::new(UNAVAILABLE, "08N09", "This node is shutting down. Nothing was done; use another node.")
+    Failure::new(
+        codes::UNAVAILABLE,
+        gql::DATABASE_UNAVAILABLE,
+        "This node is shutting down. Nothing was done; use another node.",
+    )
 }
 
 /// Returns the failure for clients of a server that has failed. Its process is about to end, so drivers and
 /// forwarding members have to try another node.
 pub fn server_failed(why: &Fatal) -> Failure {
     Failure::new(
-        UNAVAILABLE,
-        "08N09",
+        codes::UNAVAILABLE,
+        gql::DATABASE_UNAVAILABLE,
         format!("Nothing was done: this node has failed and is shutting down: {why}"),
     )
 }
@@ -321,8 +315,8 @@ pub fn server_failed(why: &Fatal) -> Failure {
 /// Returns the failure for a program whose embedded database has failed. Trying again would not help.
 pub fn embedded_failed(why: &Fatal) -> Failure {
     Failure::new(
-        "Neo.DatabaseError.General.UnknownError",
-        "50N00",
+        codes::UNKNOWN_ERROR,
+        gql::INTERNAL_ERROR,
         format!("Nothing was done: the database has failed, and must be closed and opened again: {why}"),
     )
 }
@@ -330,23 +324,25 @@ pub fn embedded_failed(why: &Fatal) -> Failure {
 /// Returns the failure for clients of a node that is not a member of its cluster. What the node knows is old,
 /// or nothing, and another node answers.
 pub fn no_member(why: &str) -> Failure {
-    Failure::new(UNAVAILABLE, "08N09", format!("Nothing was done: {why}."))
+    Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, format!("Nothing was done: {why}."))
 }
 
 /// Returns the failure if no read index could be had.
 pub fn of_read(error: &ReadError) -> Failure {
     match error {
         ReadError::NoLeader | ReadError::NoQuorum | ReadError::Timeout => Failure::new(
-            UNAVAILABLE,
-            "08N09",
+            codes::UNAVAILABLE,
+            gql::DATABASE_UNAVAILABLE,
             format!(
                 "A linearizable read is not possible now: {error}. Reads with samyama.read = \"stale\" are still available."
             ),
         ),
         // The node is ending, in order or after a failure. Another member can answer.
-        ReadError::Fatal(why) => {
-            Failure::new(UNAVAILABLE, "08N09", format!("This node is shutting down: {why}"))
-        }
+        ReadError::Fatal(why) => Failure::new(
+            codes::UNAVAILABLE,
+            gql::DATABASE_UNAVAILABLE,
+            format!("This node is shutting down: {why}"),
+        ),
     }
 }
 
@@ -354,33 +350,33 @@ pub fn of_read(error: &ReadError) -> Failure {
 pub fn not_logged_on() -> Failure {
     let what =
         "This database requires authentication: log in with a user name and a password (scheme `basic`).";
-    Failure::new(UNAUTHORIZED, FORBIDDEN_STATUS, what)
+    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, what)
 }
 
 /// Returns the failure for a wrong password. It is the same if there is no such user.
 pub fn wrong_credentials() -> Failure {
     let what = "The user name or the password is wrong, or the user is suspended.";
-    Failure::new(UNAUTHORIZED, FORBIDDEN_STATUS, what)
+    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, what)
 }
 
 /// Returns the failure for a token that is not accepted. What is wrong with it stands in the audit log.
 pub fn wrong_token() -> Failure {
     Failure::new(
-        UNAUTHORIZED,
-        FORBIDDEN_STATUS,
+        codes::UNAUTHORIZED,
+        gql::ACCESS_DENIED,
         "The token was rejected. The server's audit log has the reason.",
     )
 }
 
 /// Returns the failure after which drivers get a new token and go on.
 pub fn token_expired() -> Failure {
-    Failure::new("Neo.ClientError.Security.TokenExpired", FORBIDDEN_STATUS, "The token has expired.")
+    Failure::new(codes::TOKEN_EXPIRED, gql::ACCESS_DENIED, "The token has expired.")
 }
 
 pub fn no_token_keys() -> Failure {
     Failure::new(
-        "Neo.ClientError.Security.AuthProviderFailed",
-        FORBIDDEN_STATUS,
+        codes::AUTH_PROVIDER_FAILED,
+        gql::ACCESS_DENIED,
         "The server could not read the keys of the identity provider yet, so it cannot check tokens.",
     )
 }
@@ -390,13 +386,13 @@ pub fn unknown_scheme(scheme: &str) -> Failure {
         "The authentication scheme `{scheme}` is not supported; use basic, or bearer if the server has an identity provider \
          (oidc.issuer)."
     );
-    Failure::new(UNAUTHORIZED, FORBIDDEN_STATUS, what)
+    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, what)
 }
 
 pub fn too_many_attempts() -> Failure {
     Failure::new(
-        "Neo.ClientError.Security.AuthenticationRateLimit",
-        FORBIDDEN_STATUS,
+        codes::AUTHENTICATION_RATE_LIMIT,
+        gql::ACCESS_DENIED,
         "Too many failed login attempts for this user. Wait five seconds before the next attempt.",
     )
 }
@@ -405,14 +401,14 @@ pub fn too_many_attempts() -> Failure {
 pub fn user_gone(name: &str) -> Failure {
     let what =
         format!("The user `{name}` was dropped, renamed or suspended since this connection was opened.");
-    Failure::new(UNAUTHORIZED, FORBIDDEN_STATUS, what)
+    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, what)
 }
 
 /// Returns the failure for a transaction whose user has lost a privilege. It may not need that one, so drivers try it again.
 pub fn rights_changed() -> Failure {
     let what =
         "Run the transaction again: its user has lost a privilege since it began. Nothing was committed.";
-    Failure::new("Neo.TransientError.Transaction.Outdated", FORBIDDEN_STATUS, what)
+    Failure::new(codes::OUTDATED, gql::ACCESS_DENIED, what)
 }
 
 /// Returns the failure of a node whose lease on its copy of `system` has ended.
@@ -422,42 +418,42 @@ pub fn users_outdated(staleness_max: Duration) -> Failure {
          security.staleness_max_ms ({}), or since it started. Use another node.",
         staleness_max.as_millis()
     );
-    Failure::new(UNAVAILABLE, FORBIDDEN_STATUS, what)
+    Failure::new(codes::UNAVAILABLE, gql::ACCESS_DENIED, what)
 }
 
 /// Returns whether a request was refused because of who has sent it.
 pub fn is_about_security(failure: &Failure) -> bool {
-    failure.gql_status == FORBIDDEN_STATUS || failure.code.starts_with("Neo.ClientError.Security.")
+    failure.gql_status == gql::ACCESS_DENIED || failure.code.starts_with("Neo.ClientError.Security.")
 }
 
 pub fn cannot_impersonate(name: &str) -> Failure {
     let what = format!("Permission denied: there is no user `{name}`, or you may not impersonate that user.");
-    Failure::new(FORBIDDEN, FORBIDDEN_STATUS, what)
+    Failure::new(codes::FORBIDDEN, gql::ACCESS_DENIED, what)
 }
 
 /// Returns the failure for an administration command of a client that acts as another user.
 pub fn command_under_impersonation() -> Failure {
     let what = "Permission denied: users, roles, privileges, databases and aliases cannot be changed while impersonating a user.";
-    Failure::new(FORBIDDEN, FORBIDDEN_STATUS, what)
+    Failure::new(codes::FORBIDDEN, gql::ACCESS_DENIED, what)
 }
 
 /// Returns the failure for a user who has to choose a new password before anything else.
 pub fn credentials_expired() -> Failure {
     Failure::new(
-        CREDENTIALS_EXPIRED,
-        FORBIDDEN_STATUS,
+        codes::CREDENTIALS_EXPIRED,
+        gql::ACCESS_DENIED,
         "The password has to be changed first: ALTER CURRENT USER SET PASSWORD FROM 'old' TO 'new'.",
     )
 }
 
 pub fn invalid(message: impl Into<String>) -> Failure {
-    Failure::new("Neo.ClientError.Request.Invalid", "08N06", message)
+    Failure::new(codes::INVALID_REQUEST, gql::PROTOCOL_ERROR, message)
 }
 
 pub fn write_in_read_mode() -> Failure {
     Failure::new(
-        "Neo.ClientError.Statement.AccessMode",
-        "42N02",
+        codes::ACCESS_MODE,
+        gql::WRITING_IN_READ_ACCESS_MODE,
         "Writing in read access mode is not allowed: open the session or transaction with access mode WRITE.",
     )
 }
@@ -465,8 +461,8 @@ pub fn write_in_read_mode() -> Failure {
 pub fn parameter_missing(names: &[Arc<str>]) -> Failure {
     let list = names.iter().map(|name| format!("${name}")).collect::<Vec<_>>().join(", ");
     let mut failure = Failure::new(
-        "Neo.ClientError.Statement.ParameterMissing",
-        "42N51",
+        codes::PARAMETER_MISSING,
+        gql::INVALID_PARAMETER,
         format!("Expected parameter(s): {list}"),
     );
     note(&mut failure.diagnostics, "_error_type", "ParameterMissing");
@@ -477,8 +473,8 @@ pub fn parameter_missing(names: &[Arc<str>]) -> Failure {
 
 pub fn not_initialised() -> Failure {
     Failure::new(
-        DATABASE_UNAVAILABLE,
-        "08N09",
+        codes::DATABASE_UNAVAILABLE,
+        gql::DATABASE_UNAVAILABLE,
         "The cluster is not initialized yet: all initial members must start and reach each other once.",
     )
 }

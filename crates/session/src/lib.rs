@@ -5,7 +5,7 @@
 //! 2. [`run`] runs a read on a view, and hands a write to the writer of its [`database`]. If another member leads, [`forward`] sends
 //!    the write there, so a client can send any statement to any member.
 //!
-//! [`node`] has what all sessions share: the open databases, the limits and the list of sessions. `resources` gives statements
+//! [`node`] has what all sessions share: the open databases, the limits and the list of sessions. `node::resources` gives statements
 //! their [`memory`], the `sources` of LOAD CSV and the files to `spill` to. [`procedures`] has the procedures that describe the node.
 //! [`history`] lets clients read the past and the change feed.
 

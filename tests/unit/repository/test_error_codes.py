@@ -18,25 +18,27 @@ _TESTS = re.compile(r"#\[cfg\(test\)\]\n(?:#\[.*\n)*mod \w+ \{")
 _CODE = re.compile(r'"(Neo\.(?:ClientError|TransientError|DatabaseError)\.\w+\.\w+)"')
 
 
-def in_sources() -> set[str]:
-    """Tests and the load generator of Bolt say none of their own."""
+def source_files() -> list[Path]:
     files = [
         *(ROOT / "crates").glob("*/src/**/*.rs"),
         Path(codes.__file__),
     ]
-    found: set[str] = set()
-    for file in files:
-        if file.name.endswith("tests.rs") or {"tests", "sim"} & set(file.relative_to(ROOT).parts):
-            continue
-        text = file.read_text("utf-8")
-        found |= set(_CODE.findall(_TESTS.split(text)[0]))
-    return found
+    return [
+        file
+        for file in files
+        if not file.name.endswith("tests.rs")
+        and not {"tests", "sim"} & set(file.relative_to(ROOT).parts)
+    ]
+
+
+def codes_in(file: Path) -> list[str]:
+    return _CODE.findall(_TESTS.split(file.read_text("utf-8"))[0])
 
 
 def test_every_code_has_its_row() -> None:
     table = {one.full for one in ERROR_CODES}
     # Only the client raises the first, and only Neo4j sends the second.
-    assert in_sources() == table | {
+    assert {code for file in source_files() for code in codes_in(file)} == table | {
         codes.COMMUNICATION_ERROR,
         codes.UNSUPPORTED_ADMINISTRATION_COMMAND,
     }
@@ -85,3 +87,9 @@ def test_codes_and_their_statuses_are_as_listed(query: str, code: str) -> None:
     assert caught.value.code == row.full
     assert caught.value.gql_status in row.gql.split()
     assert type(caught.value).__name__ == row.raised_as
+
+
+def test_rust_spells_out_each_code_only_once() -> None:
+    assert [file.name for file in source_files() if file.suffix == ".rs" and codes_in(file)] == [
+        "codes.rs"
+    ]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use samyama_api::{Failure, RouteRequest, TransactionOptions};
+use samyama_api::{Failure, RouteRequest, TransactionOptions, codes, gql};
 use samyama_graph::{Map, Value};
 
 use super::options::{Pull, read_commit, read_options, read_route};
@@ -87,8 +87,8 @@ impl Request {
         {
             Err(error) if error.concerns_one_value() => {
                 let (code, gql_status) = match error {
-                    DecodeError::BeyondLimit(_) => ("Neo.ClientError.Request.Invalid", "08N06"),
-                    _ => ("Neo.ClientError.Statement.TypeError", "22N01"),
+                    DecodeError::BeyondLimit(_) => (codes::INVALID_REQUEST, gql::PROTOCOL_ERROR),
+                    _ => (codes::TYPE_ERROR, gql::INVALID_TYPE),
                 };
                 let failure = Failure::new(code, gql_status, error.to_string());
                 Ok(Request::Rejected(Rejected { kind, failure }))

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use samyama_api::{
     Auth, Backend, ConnectionInfo, Failure, OutOfMemory, PullReply, RouteRequest, RoutingTable, RunReply,
-    Session, TransactionOptions,
+    Session, TransactionOptions, codes, gql,
 };
 use samyama_graph::{Map, Value};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -42,7 +42,7 @@ impl From<EncodeError> for Failure {
     fn from(error: EncodeError) -> Self {
         match error {
             EncodeError::TooDeep { .. } => {
-                Failure::new("Neo.ClientError.Statement.ArgumentError", "22G03", error.to_string())
+                Failure::new(codes::ARGUMENT_ERROR, gql::INVALID_VALUE_TYPE, error.to_string())
             }
             EncodeError::OutOfMemory => OutOfMemory.into(),
         }
@@ -200,8 +200,8 @@ where
         if self.open_results >= self.config.limits.open_results_max {
             let most = self.config.limits.open_results_max;
             return Err(Failure::new(
-                "Neo.ClientError.Request.Invalid",
-                "08N06",
+                codes::INVALID_REQUEST,
+                gql::PROTOCOL_ERROR,
                 format!(
                     "The transaction has {most} results open, which is the limit; read or discard some first."
                 ),
@@ -369,7 +369,7 @@ fn auth(fields: &Map) -> Result<Auth, Failure> {
         Some(Value::Null) | None => Ok(None),
         Some(_) => {
             let why = format!("`{key}` of an authentication token must be a String.");
-            Err(Failure::new("Neo.ClientError.Security.Unauthorized", "42NFF", why))
+            Err(Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, why))
         }
     };
     Ok(Auth {

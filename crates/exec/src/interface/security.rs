@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use samyama_api::{codes, gql};
 use samyama_graph::{Graph, ReadScope, Requirement, Rights, View};
 use serde::{Deserialize, Serialize};
 
@@ -117,11 +118,7 @@ impl SecurityContext {
         if self.is_on_system && plan.uses_graph() {
             let message = "Nodes, relationships, indexes and constraints cannot be read or changed in the database `system`. \
                            Choose another database, for example with `USE neo4j`.";
-            return Err(ExecError::database_error(
-                "Neo.ClientError.Statement.SemanticError",
-                "42N17",
-                message,
-            ));
+            return Err(ExecError::database_error(codes::SEMANTIC_ERROR, gql::UNSUPPORTED_REQUEST, message));
         }
         if self.rights.is_none() {
             return Ok(());

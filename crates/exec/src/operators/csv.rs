@@ -6,6 +6,8 @@
 
 use std::io::{BufReader, Cursor, Read};
 
+use samyama_api::codes;
+
 use crate::ExecError;
 use crate::limits::CSV_RECORD_BYTES_MAX;
 
@@ -24,7 +26,7 @@ pub struct Reader {
 
 fn failed(message: String) -> ExecError {
     ExecError {
-        code: "Neo.ClientError.Statement.ExternalResourceFailed",
+        code: codes::EXTERNAL_RESOURCE_FAILED,
         ..ExecError::argument_error("InvalidArgumentValue", message)
     }
 }

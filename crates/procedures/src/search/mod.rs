@@ -8,6 +8,7 @@ mod vector_options;
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use samyama_api::{codes, gql};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Lookup, Read};
 use samyama_graph::{EntityKind, Graph, IndexDefinition, IndexKind, NodeId, RelationshipId, Value};
@@ -22,7 +23,11 @@ fn invalid(message: impl Into<String>) -> ExecError {
 }
 
 fn failed(why: String) -> ExecError {
-    ExecError { code: "Neo.ClientError.Procedure.ProcedureCallFailed", gql_status: "52N37", ..invalid(why) }
+    ExecError {
+        code: codes::PROCEDURE_CALL_FAILED,
+        gql_status: gql::PROCEDURE_EXECUTION_ERROR,
+        ..invalid(why)
+    }
 }
 
 /// Returns the index with this name. Fails if there is none, or if it is not of the kind

@@ -3,11 +3,9 @@
 //! A panic of a statement is contained where the statement runs (`mod.rs`), a panic of the writer in the
 //! writer (`writer/panicked.rs`), and any other panic of a session in `crates/session/src/run/contained.rs`.
 
+use samyama_api::{codes, gql};
 use samyama_base::panics::PanicId;
 use samyama_exec::{ErrorKind, ExecError};
-
-pub const UNKNOWN_ERROR: &str = "Neo.DatabaseError.General.UnknownError";
-pub const UNKNOWN_STATUS: &str = "50N00";
 
 /// Returns the message for a client whose statement certainly changed nothing.
 pub fn unchanged_message(id: PanicId) -> String {
@@ -21,8 +19,8 @@ pub fn unchanged_message(id: PanicId) -> String {
 pub fn error_unchanged(id: PanicId) -> ExecError {
     ExecError {
         kind: ErrorKind::Internal,
-        code: UNKNOWN_ERROR,
-        gql_status: UNKNOWN_STATUS,
+        code: codes::UNKNOWN_ERROR,
+        gql_status: gql::INTERNAL_ERROR,
         error_type: "",
         detail: "",
         message: unchanged_message(id),

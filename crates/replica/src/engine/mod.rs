@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use samyama_api::{codes, gql};
 use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics;
 use samyama_exec::expression::growth_of;
@@ -460,5 +461,5 @@ pub fn require_loaded(graph: &Graph) -> Result<(), ExecError> {
         return Ok(());
     }
     let why = "This node is loading a snapshot of the database. Try again, or use another node.";
-    Err(ExecError::database_error("Neo.TransientError.General.DatabaseUnavailable", "08N09", why))
+    Err(ExecError::database_error(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, why))
 }

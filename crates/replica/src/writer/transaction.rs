@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
+use samyama_api::{codes, gql};
 use samyama_base::allocator::measured;
 use samyama_base::panics;
 use samyama_exec::{
@@ -22,8 +23,6 @@ use crate::limits::{
     CONTENDED_PLANS_PER_TRANSACTION_MAX, LIGHT_EFFECTS_MAX, LIGHT_READS_BYTES_MAX, LIGHT_RUN_TIME_MAX,
     SMALL_EFFECTS_MAX, TRANSACTION_EFFECTS_MAX,
 };
-
-pub(super) const OUTDATED: &str = "Neo.TransientError.Transaction.Outdated";
 
 /// Explains why effects no longer apply to the head, without the id of an entity that may be hidden from the user.
 pub(super) fn why_inapplicable(error: &ApplyError) -> String {
@@ -304,7 +303,7 @@ impl Transaction {
         }
         self.draft.apply_uncommitted(effect).map_err(|error| {
             let message = format!("Run the transaction again: {}.", why_inapplicable(&error));
-            ExecError::database_error(OUTDATED, "25N11", message)
+            ExecError::database_error(codes::OUTDATED, gql::CONFLICT, message)
         })
     }
 

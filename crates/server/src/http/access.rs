@@ -19,7 +19,7 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, HOST, HeaderName, HeaderValue, ORIGIN, WWW_AUTHENTICATE};
 use hyper::{Request, Response, StatusCode};
-use samyama_api::{Auth, Failure};
+use samyama_api::{Auth, Failure, codes};
 use samyama_graph::Action;
 use samyama_raft::MembershipState;
 use samyama_session::failures;
@@ -134,11 +134,8 @@ impl RequestOrigin {
         }
         let Err(Failure { code, message, .. }) = checked else { return Ok(permission) };
         audit(Event::Forbidden, permission.user(), &message);
-        let status = if code == failures::UNAVAILABLE {
-            StatusCode::SERVICE_UNAVAILABLE
-        } else {
-            StatusCode::FORBIDDEN
-        };
+        let status =
+            if code == codes::UNAVAILABLE { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::FORBIDDEN };
         Err(text(status, format!("{message}\n")))
     }
 

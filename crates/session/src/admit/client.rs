@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use samyama_api::{Auth, ConnectionInfo, Failure, RouteRequest, RoutingTable};
+use samyama_api::{Auth, ConnectionInfo, Failure, RouteRequest, RoutingTable, codes};
 use samyama_graph::Map;
 use samyama_replica::catalog::{DEFAULT_DATABASE, SYSTEM};
 
@@ -120,7 +120,7 @@ impl ClientContext {
 
     /// Returns whether the client's password was not checked, and authentication has been switched on since.
     pub(crate) fn has_to_log_on(&self, settings: &TransactionSettings) -> bool {
-        let is_unauthorized = |failure: Failure| failure.code == failures::UNAUTHORIZED;
+        let is_unauthorized = |failure: Failure| failure.code == codes::UNAUTHORIZED;
         self.unchecked.is_some() && self.security_context(settings).is_err_and(is_unauthorized)
     }
 
@@ -144,7 +144,7 @@ impl ClientContext {
 
     /// Writes the commands of a transaction that has ended into the audit log, unless it has certainly not committed.
     pub(crate) fn audit_changes<T>(&self, outcome: &Result<T, Failure>) {
-        if outcome.as_ref().err().is_none_or(|failure| failure.code == failures::COMMIT_FAILED) {
+        if outcome.as_ref().err().is_none_or(|failure| failure.code == codes::COMMIT_FAILED) {
             for change in self.registration.own_transaction().take_changes() {
                 self.node_context.security.audit.note_change(self.actor(), &change);
             }

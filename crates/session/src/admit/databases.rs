@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use samyama_api::Failure;
+use samyama_api::{Failure, codes, gql};
 use samyama_exec::{IsolationLevel, Resources};
 use samyama_replica::catalog::{DEFAULT_DATABASE, DatabaseRecord};
 
@@ -41,24 +41,24 @@ pub fn find(node_context: &NodeContext, name: &str) -> Result<Arc<Database>, Fai
                 "This node does not host the database `{name}`. Connect with neo4j:// to be routed to the \
                  nodes that do. SHOW DATABASES on `system` lists them."
             );
-            return Err(Failure::new("Neo.ClientError.Cluster.NotALeader", "08N07", message));
+            return Err(Failure::new(codes::NOT_A_LEADER, gql::NOT_THE_LEADER, message));
         }
         DatabaseLookup::Missing => {
             // Names of other databases are shown only to those who may use them.
             let message = format!(
                 "There is no database `{name}`. SHOW DATABASES on `system` lists those that you may use."
             );
-            return Err(Failure::new(failures::DATABASE_NOT_FOUND, "22N51", message));
+            return Err(Failure::new(codes::DATABASE_NOT_FOUND, gql::DATABASE_NOT_FOUND, message));
         }
     };
-    Err(Failure::new(failures::DATABASE_UNAVAILABLE, "08N09", message))
+    Err(Failure::new(codes::DATABASE_UNAVAILABLE, gql::DATABASE_UNAVAILABLE, message))
 }
 
 /// Returns the failure for a transaction whose database was stopped, dropped or moved after it began.
 pub fn closed(name: &str) -> Failure {
     Failure::new(
-        failures::DATABASE_UNAVAILABLE,
-        "08N09",
+        codes::DATABASE_UNAVAILABLE,
+        gql::DATABASE_UNAVAILABLE,
         format!("The database `{name}` was closed on this node."),
     )
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use samyama_api::{Failure, TransactionOptions};
+use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_bolt::limits::check_notification_filter;
 use samyama_config::ReadLevel;
 use samyama_exec::IsolationLevel;
@@ -19,7 +19,7 @@ use super::databases::{Databases, SessionDatabase};
 use crate::database::bookmark::{
     is_bookmark, merge_bookmarks, names_successor, parse_bookmark, write_bookmark,
 };
-use crate::failures::{DATABASE_UNAVAILABLE, invalid};
+use crate::failures::invalid;
 use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, HistoryRequest, WAIT_KEY};
 use crate::limits::OPTIONS_BYTES_MAX;
 use crate::node::Settings;
@@ -143,7 +143,7 @@ pub fn check(
              knows. Use another node.",
             database.name
         );
-        return Err(Failure::new(DATABASE_UNAVAILABLE, "08N09", message));
+        return Err(Failure::new(codes::DATABASE_UNAVAILABLE, gql::DATABASE_UNAVAILABLE, message));
     }
     // The operator's limit is a ceiling. A client can only lower it, and 0 means that the client sets none.
     let of_client = options.timeout_ms.filter(|ms| *ms > 0).map(Duration::from_millis);
@@ -291,7 +291,7 @@ fn bookmark(database: &str, bookmarks: &[Arc<str>]) -> Result<LogIndex, Failure>
             None if is_bookmark(text) => {}
             None => {
                 let message = format!("`{text}` is not a bookmark.");
-                return Err(Failure::new("Neo.ClientError.Transaction.InvalidBookmark", "08N12", message));
+                return Err(Failure::new(codes::INVALID_BOOKMARK, gql::INVALID_BOOKMARK, message));
             }
         }
     }

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use samyama_api::Failure;
+use samyama_api::{Failure, codes, gql};
 use samyama_exec::plan::{Administration, Expression};
 use samyama_exec::{Parameters, PlanMode};
 use samyama_graph::{Map, Value};
 
 use super::Admitted;
 use super::client::ClientContext;
-use crate::failures::{self, of_execution};
+use crate::failures::of_execution;
 use crate::limits::PASSWORD_CHARACTERS_MIN;
 use crate::security::redaction::MASK;
 use crate::security::{HashingFailed, LogonOrigin};
@@ -69,17 +69,18 @@ impl ClientContext {
             let value = password.as_ref().map(|password| password.given_string(given, "password"));
             value.transpose().map_err(|error| of_execution(&error, false))
         };
-        let refused =
-            |status, why: &str| Err(Failure::new("Neo.ClientError.Statement.ArgumentError", status, why));
+        let refused = |status, why: &str| Err(Failure::new(codes::ARGUMENT_ERROR, status, why));
         let (new, old) = match (string(&command.password)?, string(&command.old_password)?) {
             (None, _) => return Ok([None, None]),
             (hash, _) if command.is_encrypted => return Ok([hash, None]),
-            (Some(new), _) if new.is_empty() => return refused("22N05", "A password cannot be empty."),
+            (Some(new), _) if new.is_empty() => {
+                return refused(gql::INPUT_FAILED_VALIDATION, "A password cannot be empty.");
+            }
             (Some(new), _) if new.chars().count() < PASSWORD_CHARACTERS_MIN => {
-                return refused("22N05", "A password must be at least 8 characters.");
+                return refused(gql::INPUT_FAILED_VALIDATION, "A password must be at least 8 characters.");
             }
             (new, old) if new == old => {
-                return refused("22N89", "Old password and new password cannot be the same.");
+                return refused(gql::PASSWORD_UNCHANGED, "Old password and new password cannot be the same.");
             }
             (Some(new), old) => (new, old),
         };
@@ -87,7 +88,7 @@ impl ClientContext {
         if let (Some(old), Some(user)) = (old, user) {
             match security.check_password(user, &old, self.origin()).await {
                 // The procedure of the command refuses it.
-                Err(failure) if failure.code == failures::UNAUTHORIZED => return Ok([None, None]),
+                Err(failure) if failure.code == codes::UNAUTHORIZED => return Ok([None, None]),
                 checked => stored = Some(checked?),
             }
         }
@@ -97,5 +98,5 @@ impl ClientContext {
 
 /// Returns the failure for a password that could not be hashed.
 pub fn not_hashed(error: &HashingFailed) -> Failure {
-    Failure::new("Neo.DatabaseError.General.UnknownError", "50N00", format!("Nothing was done: {error}."))
+    Failure::new(codes::UNKNOWN_ERROR, gql::INTERNAL_ERROR, format!("Nothing was done: {error}."))
 }

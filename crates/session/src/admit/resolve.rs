@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use samyama_api::{Failure, TransactionOptions};
+use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_exec::ExecError;
 use samyama_exec::plan::{Administration, UsedGraph};
 use samyama_graph::Value;
@@ -289,10 +289,10 @@ impl ClientContext {
              continues in the background; `samyama cluster status` shows its progress.",
             awaited.name
         );
-        Err(Failure::new("Neo.DatabaseError.Database.UnableToStartDatabase", "08N09", message))
+        Err(Failure::new(codes::UNABLE_TO_START_DATABASE, gql::DATABASE_UNAVAILABLE, message))
     }
 }
 
 fn is_about_database(failure: &Failure) -> bool {
-    failure.code == failures::DATABASE_NOT_FOUND || failure.code == failures::DATABASE_UNAVAILABLE
+    failure.code == codes::DATABASE_NOT_FOUND || failure.code == codes::DATABASE_UNAVAILABLE
 }

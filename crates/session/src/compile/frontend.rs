@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use samyama_api::{codes, gql};
 use samyama_exec::{CancelFlag, ExecError};
 
 use super::memory::CompileMemory;
@@ -65,8 +66,8 @@ impl CompileError {
     /// again.
     pub(crate) fn queued(message: String) -> Self {
         Self {
-            code: "Neo.TransientError.Request.NoThreadsAvailable".into(),
-            gql_status: "51N73".into(),
+            code: codes::NO_THREADS_AVAILABLE.into(),
+            gql_status: gql::LIMIT_REACHED.into(),
             message: message.into(),
             ..Self::internal("")
         }
@@ -75,8 +76,8 @@ impl CompileError {
     /// An error that the query has not caused.
     pub fn internal(message: impl Into<Box<str>>) -> Self {
         Self {
-            code: "Neo.DatabaseError.General.UnknownError".into(),
-            gql_status: "50N00".into(),
+            code: codes::UNKNOWN_ERROR.into(),
+            gql_status: gql::INTERNAL_ERROR.into(),
             phase: "compile time".into(),
             message: message.into(),
             ..Self::default()

@@ -17,6 +17,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use rustc_hash::FxBuildHasher;
+use samyama_api::{codes, gql};
 use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics;
 use samyama_exec::{CancelFlag, ErrorKind, ExecError, Plan};
@@ -210,8 +211,8 @@ impl Planner {
             Ok(Ok(compiled)) => compiled,
             Ok(Err(_)) => Err(CompileError::internal("the planner has stopped")),
             Err(_) if asker.0.has_begun.load(Ordering::Relaxed) => Err(CompileError {
-                code: "Neo.ClientError.Transaction.TransactionTimedOut".into(),
-                gql_status: "50N42".into(),
+                code: codes::TIMED_OUT.into(),
+                gql_status: gql::UNEXPECTED_ERROR.into(),
                 message: format!(
                     "the query was not compiled within {COMPILE_TIMEOUT:?}: split it, or pass long values as parameters"
                 )

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use samyama_api::{Failure, OutputMemory, PullReply, RecordSink, TransactionOptions};
+use samyama_api::{Failure, OutputMemory, PullReply, RecordSink, TransactionOptions, codes, gql};
 use samyama_base::watch;
 use samyama_bolt::client::{ClientError, Response};
 use samyama_exec::SharedMemory;
@@ -59,8 +59,8 @@ impl ForwardError {
 
 fn unreachable(node: MemberId, why: &str) -> Failure {
     Failure::new(
-        "Neo.TransientError.General.DatabaseUnavailable",
-        "08N09",
+        codes::UNAVAILABLE,
+        gql::DATABASE_UNAVAILABLE,
         format!("The leader, node {node}, is unreachable: {why}. Nothing was done."),
     )
 }
@@ -345,7 +345,7 @@ fn out_of_step() -> ForwardError {
 }
 
 fn invalid(error: ClientError) -> ForwardError {
-    ForwardError::Invalid(Failure::new("Neo.ClientError.Request.Invalid", "08N06", error.to_string()))
+    ForwardError::Invalid(Failure::new(codes::INVALID_REQUEST, gql::PROTOCOL_ERROR, error.to_string()))
 }
 
 /// Returns the log index in the answer to COMMIT.

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use samyama_api::{Auth, ConnectionInfo, Failure};
+use samyama_api::{Auth, ConnectionInfo, Failure, codes, gql};
 use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::scoped_task;
 use samyama_base::watch;
@@ -178,7 +178,7 @@ impl Forwarder {
             "Node {node} crashed while it ran this transaction. The transaction was not committed, and was not retried \
              because it may have caused the crash. The log of that node lists the statements that were running."
         );
-        Err(Failure::new("Neo.DatabaseError.Statement.ExecutionFailed", "50N00", message))
+        Err(Failure::new(codes::EXECUTION_FAILED, gql::INTERNAL_ERROR, message))
     }
 
     /// Returns whether the pool has a connection to a member.

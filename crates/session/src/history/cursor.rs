@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use samyama_api::{codes, gql};
 use samyama_bytes::{ReadBytes, checked, put_checksum, to_borsh};
 use samyama_exec::ExecError;
 use samyama_graph::Value;
@@ -75,5 +76,5 @@ impl Cursor {
 
 pub fn invalid_identifier(why: &str) -> ExecError {
     let message = format!("The change identifier {why}. Restart from db.cdc.earliest() or db.cdc.current().");
-    ExecError::database_error("Neo.ClientError.ChangeDataCapture.InvalidIdentifier", "52N26", message)
+    ExecError::database_error(codes::CDC_INVALID_IDENTIFIER, gql::INVALID_CHANGE_IDENTIFIER, message)
 }

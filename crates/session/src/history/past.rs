@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use samyama_api::{codes, gql};
 use samyama_base::allocator::{balance_bytes, untracked};
 use samyama_base::clock::{microseconds, now_ns};
 use samyama_exec::expression::functions::to_text;
@@ -167,7 +168,7 @@ fn unknown(message: String) -> ExecError {
 
 pub fn gone(what: String) -> ExecError {
     let message = format!("{what} Use `samyama restore --until` for point-in-time recovery from an archive.");
-    ExecError::database_error("Neo.ClientError.Transaction.HistoryNotKept", "22N52", message)
+    ExecError::database_error(codes::HISTORY_NOT_KEPT, gql::HISTORY_NOT_RETAINED, message)
 }
 
 pub fn not_kept(history: &History) -> ExecError {

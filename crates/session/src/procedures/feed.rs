@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use samyama_api::{codes, gql};
 use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
 use samyama_exec::{ExecError, Read};
 use samyama_graph::{Map, Value};
@@ -48,11 +49,7 @@ fn source(session: &SessionState) -> Result<Source, ExecError> {
             "Change data capture is off. Run ALTER DATABASE `{}` SET OPTION txLogEnrichment 'FULL' in a standard database.",
             database.name
         );
-        return Err(ExecError::database_error(
-            "Neo.DatabaseError.ChangeDataCapture.Disabled",
-            "52N28",
-            message,
-        ));
+        return Err(ExecError::database_error(codes::CDC_DISABLED, gql::CDC_DISABLED, message));
     }
     Ok(Source::of(node_context, database))
 }
@@ -64,7 +61,7 @@ fn scan_failure(history: &History) -> ExecError {
          new initial snapshot, or continue from db.cdc.earliest() without them.",
         history.feed_base()
     );
-    ExecError::database_error("Neo.DatabaseError.ChangeDataCapture.ScanFailure", "52N29", message)
+    ExecError::database_error(codes::CDC_SCAN_FAILURE, gql::CDC_SCAN_FAILED, message)
 }
 
 fn earliest(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {

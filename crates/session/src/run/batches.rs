@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use futures_util::future::Either;
-use samyama_api::Failure;
+use samyama_api::{Failure, codes, gql};
 use samyama_base::clock::now_ns;
 use samyama_exec::expression::value_bytes;
 use samyama_exec::plan::ROWS;
@@ -93,9 +93,9 @@ impl InnerTransactions for CommitRequests {
 /// Changes a failure that follows committed batches. Its code must not be one after which drivers send the
 /// query again, because then these batches would run twice. Nor may it be `Terminated`, which says that nothing was done.
 pub(super) fn after_committed_batches(mut failure: Failure) -> Failure {
-    let is_retried = failure.is_transient() || failure.code == failures::NOT_A_LEADER;
+    let is_retried = failure.is_transient() || failure.code == codes::NOT_A_LEADER;
     if is_retried || failure.is_terminated() {
-        failure.code = "Neo.DatabaseError.Statement.ExecutionFailed".into();
+        failure.code = codes::EXECUTION_FAILED.into();
     }
     failure
         .message
@@ -105,8 +105,8 @@ pub(super) fn after_committed_batches(mut failure: Failure) -> Failure {
 
 pub fn not_in_transaction() -> Failure {
     Failure::new(
-        "Neo.DatabaseError.Transaction.TransactionStartFailed",
-        "25N05",
+        codes::TRANSACTION_START_FAILED,
+        gql::INVALID_TRANSACTION_STATE,
         "A query with 'CALL { ... } IN TRANSACTIONS' can only be executed in an implicit transaction: run it on the session \
          (`session.run`, or `:auto` in a shell), not inside a transaction.",
     )

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use samyama_api::Failure;
+use samyama_api::{Failure, gql};
 use samyama_exec::Notification;
 use samyama_raft::MemberId;
 use tokio::sync::OwnedMutexGuard;
@@ -92,7 +92,7 @@ fn not_reached(members: &[MemberId]) -> Option<Box<Notification>> {
         description: description.into(),
         severity: "WARNING".into(),
         category: "TOPOLOGY".into(),
-        gql_status: "01000".into(),
+        gql_status: gql::WARNING.into(),
         offset: 0,
         line: 1,
         column: 1,

@@ -2,12 +2,12 @@
 
 use std::time::Instant;
 
-use samyama_api::{Failure, RecordSink};
+use samyama_api::{Failure, RecordSink, codes};
 use samyama_replica::submit::AttemptError;
 
 use super::statement::{Pending, ResultState};
 use super::{ClientSession, PullAttempt};
-use crate::failures::{self, NOT_A_LEADER};
+use crate::failures::{self};
 use crate::forward::{ForwardConnection, ForwardError, Seen};
 
 /// A statement that was sent to the leader. It is also kept here, so that it can be sent to the next leader.
@@ -94,7 +94,7 @@ impl ClientSession {
 /// and some of them may be committed.
 fn of_many(node: u64, error: ForwardError) -> AttemptError<Failure> {
     match error {
-        ForwardError::Answered(failure) if failure.code == NOT_A_LEADER => AttemptError::NotDone,
+        ForwardError::Answered(failure) if failure.code == codes::NOT_A_LEADER => AttemptError::NotDone,
         ForwardError::Lost(why) => AttemptError::Final(failures::unknown_batches(node, &why)),
         error => AttemptError::Final(error.into_failure(node)),
     }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use samyama_api::{Failure, TransactionOptions};
+use samyama_api::{Failure, TransactionOptions, codes};
 use samyama_raft::MemberId;
 use samyama_replica::keys::ForwardKey;
 use samyama_replica::limits::FORWARD_RETRY_PAUSE;
@@ -134,10 +134,10 @@ impl ClientSession {
                 self.forwarder.give_back(forward);
                 Some(Resolution::Applied(index))
             }
-            Err(ForwardError::Answered(failure)) if failure.code == failures::ABANDONED => {
+            Err(ForwardError::Answered(failure)) if failure.code == codes::OUTDATED => {
                 Some(Resolution::Never)
             }
-            Err(ForwardError::Answered(failure)) if failure.code == failures::STALE_KEY => {
+            Err(ForwardError::Answered(failure)) if failure.code == codes::KEY_OUTDATED => {
                 Some(Resolution::Unknown)
             }
             Err(_) => None,
@@ -149,8 +149,8 @@ impl ClientSession {
         match error {
             ForwardError::Answered(failure) if failure.reports_commit() => AttemptError::Final(failure),
             ForwardError::Answered(failure) if failures::is_not_done(&failure) => AttemptError::NotDone,
-            ForwardError::Answered(failure) if failure.code == failures::STALE_KEY => AttemptError::KeyStale,
-            ForwardError::Answered(failure) if failure.code != failures::COMMIT_FAILED => {
+            ForwardError::Answered(failure) if failure.code == codes::KEY_OUTDATED => AttemptError::KeyStale,
+            ForwardError::Answered(failure) if failure.code != codes::COMMIT_FAILED => {
                 AttemptError::Failed(failure)
             }
             ForwardError::Answered(_) | ForwardError::Lost(_) => {

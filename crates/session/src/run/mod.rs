@@ -69,7 +69,7 @@ use std::time::Instant;
 
 use samyama_api::{
     Auth, CommitReply, Failure, PipelinedStatement, PullReply, RecordSink, RouteRequest, RoutingTable,
-    RunReply, Session, TransactionOptions,
+    RunReply, Session, TransactionOptions, codes,
 };
 use samyama_bolt::{Dialect, Version};
 use samyama_exec::{ExecError, PlanKind};
@@ -183,7 +183,7 @@ impl Session for ClientSession {
         let (admitted, mut options) = loop {
             match self.client.admit(&query, &parameters, options.as_ref(), self.open_transaction()).await {
                 Ok(admitted) => break admitted,
-                Err(failure) if failure.code == failures::UNAUTHORIZED && self.client.unchecked.is_some() => {
+                Err(failure) if failure.code == codes::UNAUTHORIZED && self.client.unchecked.is_some() => {
                     self.client.log_on_late().await?;
                     if self.client.unchecked.is_some() {
                         return Err(failure);
@@ -253,7 +253,7 @@ impl Session for ClientSession {
     }
 
     fn delivery_failure(&self, cause: Failure) -> Failure {
-        if !self.is_committed || cause.reports_commit() || cause.code == failures::COMMIT_FAILED {
+        if !self.is_committed || cause.reports_commit() || cause.code == codes::COMMIT_FAILED {
             return cause;
         }
         failures::after_commit(&cause, self.pipeline.submitted())

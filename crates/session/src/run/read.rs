@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use samyama_api::Failure;
+use samyama_api::{Failure, codes, gql};
 use samyama_base::clock::now_ns;
 use samyama_config::ReadLevel;
 use samyama_exec::ExecError;
@@ -76,8 +76,8 @@ impl ClientSession {
         drop(published);
         if !self.client.interrupt.guard(Box::pin(database.wait_for_bookmark(asked, timeout))).await? {
             return Err(Failure::new(
-                "Neo.TransientError.Transaction.BookmarkTimeout",
-                "08N13",
+                codes::BOOKMARK_TIMEOUT,
+                gql::BOOKMARK_TIMEOUT,
                 format!("This node has not applied log index {asked} within {timeout:?}."),
             ));
         }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use samyama_api::{Failure, PullReply, RecordSink, TransactionOptions};
+use samyama_api::{Failure, PullReply, RecordSink, TransactionOptions, codes};
 use samyama_exec::expression::value_bytes;
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Digest, Map, Value};
@@ -285,9 +285,7 @@ impl ClientSession {
             let answer = match interpret(writer.run(JobKind::Step { statement, transaction }).await) {
                 Ok(Completion::Executed(answer)) => *answer,
                 Err(AttemptError::NotDone) => return Err(AttemptError::NotDone),
-                Err(AttemptError::Failed(failure))
-                    if failure.code == "Neo.ClientError.Transaction.LockClientStopped" =>
-                {
+                Err(AttemptError::Failed(failure)) if failure.code == codes::LOCK_CLIENT_STOPPED => {
                     return Err(failure.into());
                 }
                 _ => return Err(failures::another_answer().into()),

@@ -1,7 +1,7 @@
 //! Answers a transaction that was committed before under the same key. The client gets the first answers
 //! again, and nothing runs.
 
-use samyama_api::Failure;
+use samyama_api::{Failure, codes, gql};
 use samyama_raft::LogIndex;
 use samyama_replica::answer::{self, StoredResult};
 use samyama_replica::keys::AppliedTransaction;
@@ -25,8 +25,8 @@ pub(super) fn answers(applied: &AppliedTransaction) -> Result<Vec<StoredResult>,
     }
     answer::read(&applied.answers).ok_or_else(|| {
         Failure::new(
-            "Neo.DatabaseError.General.UnknownError",
-            "50N42",
+            codes::UNKNOWN_ERROR,
+            gql::UNEXPECTED_ERROR,
             "Could not decode the result stored under this key; this is a bug.",
         )
     })

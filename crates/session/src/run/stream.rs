@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt;
+use samyama_api::{codes, gql};
 use samyama_exec::{Batch, CancelFlag, ErrorKind, ExecError, Reservation};
 use samyama_graph::View;
 use samyama_replica::engine::{self, ReadDone, RunOn, Statement};
@@ -156,8 +157,8 @@ impl Producer {
 fn too_many_waiting(tenant: &Tenant) -> ExecError {
     ExecError {
         kind: ErrorKind::Query,
-        code: "Neo.TransientError.Request.NoThreadsAvailable",
-        gql_status: "51N73",
+        code: codes::NO_THREADS_AVAILABLE,
+        gql_status: gql::LIMIT_REACHED,
         error_type: "",
         detail: "",
         message: format!(
@@ -171,8 +172,8 @@ fn too_many_waiting(tenant: &Tenant) -> ExecError {
 fn pool_died() -> ExecError {
     ExecError {
         kind: ErrorKind::Internal,
-        code: "Neo.DatabaseError.Statement.ExecutionFailed",
-        gql_status: "50N00",
+        code: codes::EXECUTION_FAILED,
+        gql_status: gql::INTERNAL_ERROR,
         error_type: "",
         detail: "",
         message: "the query thread exited unexpectedly; this is a bug, see the server log".into(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use samyama_api::{Failure, TransactionOptions};
+use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_base::clock::now_ns;
 use samyama_graph::ReadScope;
 use samyama_raft::{LogIndex, MemberId};
@@ -93,7 +93,7 @@ impl ExplicitTransaction {
                 "Too many transactions are open: limits.transactions_max is {}.{shares}",
                 quota.capacity
             );
-            Failure::new("Neo.TransientError.Transaction.MaximumTransactionLimitReached", "51N73", why)
+            Failure::new(codes::MAXIMUM_TRANSACTION_LIMIT_REACHED, gql::LIMIT_REACHED, why)
         })?;
         Ok(Self {
             _charge: settings.database.charge(memory_bytes(&options))?,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use samyama_api::{Failure, OutputMemory, ReceiveMemory};
+use samyama_api::{Failure, OutputMemory, ReceiveMemory, codes, gql};
 use samyama_base::log_throttle::LogThrottle;
 use samyama_exec::SharedMemory;
 use samyama_replica::host::Boxed;
@@ -103,8 +103,8 @@ impl Connections {
         let why = format!("{}.{}", self.why_full, tenant.describe_shares().unwrap_or_default());
         self.note_refusal(&why);
         Failure::new(
-            "Neo.TransientError.Request.NoThreadsAvailable",
-            "51N73",
+            codes::NO_THREADS_AVAILABLE,
+            gql::LIMIT_REACHED,
             format!("Too many connections: {why} Close some, or use another node."),
         )
     }

@@ -9,6 +9,7 @@ use std::fmt::Display;
 use std::io::Read;
 use std::path::{self, PathBuf};
 
+use samyama_api::codes;
 use samyama_config::{ConfigError, Load};
 use samyama_exec::{Downloads, ExecError, FileSource, WaitLimits};
 
@@ -63,7 +64,7 @@ impl FileSource for Sources {
 
 fn refused(message: String) -> ExecError {
     ExecError {
-        code: "Neo.ClientError.Statement.ExternalResourceFailed",
+        code: codes::EXTERNAL_RESOURCE_FAILED,
         ..ExecError::argument_error("InvalidArgumentValue", message)
     }
 }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use samyama_api::{codes, gql};
 use samyama_graph::{
     ApplyError, ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, KeyId,
     Value, Violation, simple_type,
@@ -62,13 +63,13 @@ pub(crate) fn same_index(graph: &Graph, index: &IndexDefinition) -> ExecError {
         kind_name(&index.kind),
         index_pattern(graph, index),
     );
-    error("Neo.ClientError.Schema.EquivalentSchemaRuleAlreadyExists", "22N70", message)
+    error(codes::EQUIVALENT_SCHEMA_RULE_ALREADY_EXISTS, gql::EQUIVALENT_INDEX_EXISTS, message)
 }
 
 /// An equivalent index with another name exists. `existing` is that name.
 fn index_exists(pattern: &str, existing: &str, more: &str) -> ExecError {
     let message = format!("There already exists an index {pattern}.{more} Its name is `{existing}`.");
-    error("Neo.ClientError.Schema.IndexAlreadyExists", "22N70", message)
+    error(codes::INDEX_ALREADY_EXISTS, gql::EQUIVALENT_INDEX_EXISTS, message)
 }
 
 /// An equivalent index with another name exists.
@@ -84,7 +85,10 @@ pub(crate) fn lookup_index_exists(is_node: bool, name: &str) -> ExecError {
 /// An index prevents the creation of a constraint.
 pub(crate) fn index_in_the_way(graph: &Graph, index: &IndexDefinition) -> ExecError {
     let more = " A constraint cannot be created until the index has been dropped.";
-    ExecError { gql_status: "22N73", ..index_exists(&index_pattern(graph, index), &index.name, more) }
+    ExecError {
+        gql_status: gql::CONSTRAINT_CONFLICTS_WITH_INDEX,
+        ..index_exists(&index_pattern(graph, index), &index.name, more)
+    }
 }
 
 /// An equivalent index exists already, because a constraint created it.
@@ -95,64 +99,64 @@ pub(crate) fn constraint_has_index(graph: &Graph, constraint: &ConstraintDefinit
         constraint_pattern(graph, constraint),
         constraint.name
     );
-    error("Neo.ClientError.Schema.ConstraintAlreadyExists", "22N74", message)
+    error(codes::CONSTRAINT_ALREADY_EXISTS, gql::INDEX_CONFLICTS_WITH_CONSTRAINT, message)
 }
 
 /// An equivalent constraint with the same name exists.
 pub(crate) fn same_constraint(graph: &Graph, constraint: &ConstraintDefinition) -> ExecError {
     let message =
         format!("An equivalent constraint already exists, '{}'.", constraint_text(graph, constraint));
-    error("Neo.ClientError.Schema.EquivalentSchemaRuleAlreadyExists", "22N65", message)
+    error(codes::EQUIVALENT_SCHEMA_RULE_ALREADY_EXISTS, gql::EQUIVALENT_CONSTRAINT_EXISTS, message)
 }
 
 /// A constraint with another name exists on the same keys.
 pub(crate) fn constraint_exists(graph: &Graph, constraint: &ConstraintDefinition) -> ExecError {
     let message = format!("Constraint already exists: {}", constraint_text(graph, constraint));
-    error("Neo.ClientError.Schema.ConstraintAlreadyExists", "22N65", message)
+    error(codes::CONSTRAINT_ALREADY_EXISTS, gql::EQUIVALENT_CONSTRAINT_EXISTS, message)
 }
 
 pub(crate) fn index_name_taken(name: &str) -> ExecError {
     let message = format!("There already exists an index called '{name}'.");
-    error("Neo.ClientError.Schema.IndexWithNameAlreadyExists", "22N71", message)
+    error(codes::INDEX_WITH_NAME_ALREADY_EXISTS, gql::DUPLICATE_INDEX_NAME, message)
 }
 
 pub(crate) fn constraint_name_taken(name: &str) -> ExecError {
     let message = format!("There already exists a constraint called '{name}'.");
-    error("Neo.ClientError.Schema.ConstraintWithNameAlreadyExists", "22N67", message)
+    error(codes::CONSTRAINT_WITH_NAME_ALREADY_EXISTS, gql::DUPLICATE_CONSTRAINT_NAME, message)
 }
 
 pub(crate) fn no_index(name: &str) -> ExecError {
     let message = format!("Unable to drop index called `{name}`. There is no such index.");
-    error("Neo.DatabaseError.Schema.IndexDropFailed", "22N69", message)
+    error(codes::INDEX_DROP_FAILED, gql::NO_SUCH_INDEX, message)
 }
 
 /// `pattern` has the form that `DROP INDEX ON :Person(name)` uses.
 pub(crate) fn no_index_on(pattern: &str) -> ExecError {
     let message = format!("Unable to drop index on {pattern}. There is no such index.");
-    error("Neo.DatabaseError.Schema.IndexDropFailed", "22N69", message)
+    error(codes::INDEX_DROP_FAILED, gql::NO_SUCH_INDEX, message)
 }
 
 /// `pattern` is the short form `:Person(name)`, also for
 /// `DROP CONSTRAINT ON (n:Person) ASSERT n.name IS UNIQUE`.
 pub(crate) fn no_constraint_on(pattern: &str) -> ExecError {
     let message = format!("Unable to drop constraint on {pattern}. There is no such constraint.");
-    error("Neo.DatabaseError.Schema.ConstraintDropFailed", "50N12", message)
+    error(codes::CONSTRAINT_DROP_FAILED, gql::CONSTRAINT_DROP_FAILED, message)
 }
 
 pub(crate) fn index_of_constraint(name: &str) -> ExecError {
     let message =
         format!("Unable to drop index: Index belongs to constraint: `{name}`. Drop the constraint instead.");
-    error("Neo.DatabaseError.Schema.IndexDropFailed", "50N10", message)
+    error(codes::INDEX_DROP_FAILED, gql::INDEX_DROP_FAILED, message)
 }
 
 pub(crate) fn index_of_store(name: &str) -> ExecError {
     let message = format!("Unable to drop index called `{name}`. It is part of the store.");
-    error("Neo.DatabaseError.Schema.IndexDropFailed", "50N10", message)
+    error(codes::INDEX_DROP_FAILED, gql::INDEX_DROP_FAILED, message)
 }
 
 pub(crate) fn no_constraint(name: &str) -> ExecError {
     let message = format!("Unable to drop constraint `{name}`: No such constraint {name}.");
-    error("Neo.DatabaseError.Schema.ConstraintDropFailed", "50N12", message)
+    error(codes::CONSTRAINT_DROP_FAILED, gql::CONSTRAINT_DROP_FAILED, message)
 }
 
 /// Returns the words for an entity in messages: `Node`, `label` and the label's name, or `Relationship`,
@@ -223,7 +227,7 @@ fn not_created(graph: &Graph, constraint: &ConstraintDefinition, why: &str) -> E
         constraint_text(graph, constraint),
         why.trim_end_matches('.')
     );
-    error("Neo.DatabaseError.Schema.ConstraintCreationFailed", "50N11", message)
+    error(codes::CONSTRAINT_CREATION_FAILED, gql::CONSTRAINT_CREATION_FAILED, message)
 }
 
 /// An entity violates a constraint on single entities when the statement ends.

@@ -2,6 +2,8 @@
 //!
 //! The client has to be told the truth, and may only be told to try again if nothing was committed.
 
+use samyama_api::codes;
+
 use super::*;
 use crate::writer::failures::of_refusal;
 
@@ -24,11 +26,6 @@ enum ClientAnswer {
     Failed(&'static str),
 }
 
-const LEASE_EXPIRED: &str = "Neo.TransientError.Transaction.LeaseExpired";
-const UNAVAILABLE: &str = "Neo.TransientError.General.DatabaseUnavailable";
-const COMMIT_FAILED: &str = "Neo.DatabaseError.Transaction.TransactionCommitFailed";
-const UNKNOWN_ERROR: &str = "Neo.DatabaseError.General.UnknownError";
-
 /// Returns true if drivers run a transaction again that ends with this code.
 fn is_retried(code: &str) -> bool {
     code.starts_with("Neo.TransientError.") || code.starts_with("Neo.ClientError.Cluster.NotALeader")
@@ -40,46 +37,66 @@ const TABLE: [(Fortune, Then, ClientAnswer, ClientAnswer); 20] = [
     (Fortune::Accept, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
     // Refused before it was appended. The writer runs an auto-commit write again, but a transaction has lost
     // the graph on which it rests.
-    (Fortune::Refuse, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
-    (Fortune::Refuse, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
-    (Fortune::RefuseNotLeader, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
-    (Fortune::RefuseNotLeader, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
+    (Fortune::Refuse, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
+    (Fortune::Refuse, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
+    (Fortune::RefuseNotLeader, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
+    (Fortune::RefuseNotLeader, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
     // It would be refused again, so the client is told to wait a little.
-    (Fortune::RefuseNoRoom, Then::Gone, ClientAnswer::Failed(UNAVAILABLE), ClientAnswer::Failed(UNAVAILABLE)),
+    (
+        Fortune::RefuseNoRoom,
+        Then::Gone,
+        ClientAnswer::Failed(codes::UNAVAILABLE),
+        ClientAnswer::Failed(codes::UNAVAILABLE),
+    ),
     (
         Fortune::RefuseNoRoom,
         Then::Silence,
-        ClientAnswer::Failed(UNAVAILABLE),
-        ClientAnswer::Failed(UNAVAILABLE),
+        ClientAnswer::Failed(codes::UNAVAILABLE),
+        ClientAnswer::Failed(codes::UNAVAILABLE),
     ),
     // Discarded because of a bug, which would happen again.
     (
         Fortune::RefuseBroken,
         Then::Gone,
-        ClientAnswer::Failed(UNKNOWN_ERROR),
-        ClientAnswer::Failed(UNKNOWN_ERROR),
+        ClientAnswer::Failed(codes::UNKNOWN_ERROR),
+        ClientAnswer::Failed(codes::UNKNOWN_ERROR),
     ),
     (
         Fortune::RefuseBroken,
         Then::Silence,
-        ClientAnswer::Failed(UNKNOWN_ERROR),
-        ClientAnswer::Failed(UNKNOWN_ERROR),
+        ClientAnswer::Failed(codes::UNKNOWN_ERROR),
+        ClientAnswer::Failed(codes::UNKNOWN_ERROR),
     ),
     // Committed but fenced, so every node ignores it.
-    (Fortune::Fence, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
-    (Fortune::Fence, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
+    (Fortune::Fence, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
+    (Fortune::Fence, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
     // Appended, and leadership was lost.
     (Fortune::Lose, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
-    (Fortune::Lose, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
-    (Fortune::Lose, Then::Silence, ClientAnswer::Failed(COMMIT_FAILED), ClientAnswer::Failed(COMMIT_FAILED)),
+    (Fortune::Lose, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
+    (
+        Fortune::Lose,
+        Then::Silence,
+        ClientAnswer::Failed(codes::COMMIT_FAILED),
+        ClientAnswer::Failed(codes::COMMIT_FAILED),
+    ),
     // Appended, and the node failed. Other members that have the entry may still commit it.
     (Fortune::Fail, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
-    (Fortune::Fail, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
-    (Fortune::Fail, Then::Silence, ClientAnswer::Failed(COMMIT_FAILED), ClientAnswer::Failed(COMMIT_FAILED)),
+    (Fortune::Fail, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
+    (
+        Fortune::Fail,
+        Then::Silence,
+        ClientAnswer::Failed(codes::COMMIT_FAILED),
+        ClientAnswer::Failed(codes::COMMIT_FAILED),
+    ),
     // Appended, and no majority acknowledges it. The log may never report an outcome.
     (Fortune::Hold, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
-    (Fortune::Hold, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(LEASE_EXPIRED)),
-    (Fortune::Hold, Then::Silence, ClientAnswer::Failed(COMMIT_FAILED), ClientAnswer::Failed(COMMIT_FAILED)),
+    (Fortune::Hold, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
+    (
+        Fortune::Hold,
+        Then::Silence,
+        ClientAnswer::Failed(codes::COMMIT_FAILED),
+        ClientAnswer::Failed(codes::COMMIT_FAILED),
+    ),
 ];
 
 #[test]
@@ -138,7 +155,7 @@ async fn what_the_client_is_told_is_true() {
                     assert_eq!(count, 0, "{what}: a driver runs it again, and it is there already");
                     assert_ne!(then, Then::Committed, "{what}: it may come later");
                 }
-                ClientAnswer::Failed(UNKNOWN_ERROR) => assert_eq!(count, 0, "{what}: it is there"),
+                ClientAnswer::Failed(codes::UNKNOWN_ERROR) => assert_eq!(count, 0, "{what}: it is there"),
                 ClientAnswer::Failed(_) => assert_eq!(then, Then::Silence, "{what}: nobody could know"),
             }
             bench.check_replica();
@@ -173,7 +190,7 @@ fn after(bench: &Bench, fortune: Fortune, then: Then) {
 
 fn code_of(refusal: &Refusal) -> &'static str {
     let code = of_refusal(refusal).code;
-    [LEASE_EXPIRED, UNAVAILABLE, COMMIT_FAILED, UNKNOWN_ERROR]
+    [codes::LEASE_EXPIRED, codes::UNAVAILABLE, codes::COMMIT_FAILED, codes::UNKNOWN_ERROR]
         .into_iter()
         .find(|known| *known == code)
         .unwrap_or("another code")

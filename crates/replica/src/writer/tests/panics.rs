@@ -1,6 +1,8 @@
 //! Panics. One in a statement ends only that statement; after one in the writer's own code the writer opens
 //! again. Nobody is told anything untrue.
 
+use samyama_api::codes;
+
 use super::*;
 
 fn code_of(reply: Reply) -> &'static str {
@@ -9,8 +11,6 @@ fn code_of(reply: Reply) -> &'static str {
         Reply::Repeated(_) | Reply::Refused(_) => panic!("a panic of a statement is its own outcome"),
     }
 }
-
-const UNKNOWN_ERROR: &str = "Neo.DatabaseError.General.UnknownError";
 
 /// Panics when half of its work is on the draft.
 fn broken(draft: &mut Draft) -> Result<WriteResult, Failed> {
@@ -23,7 +23,7 @@ async fn a_statement_that_panics_changes_nothing_and_the_writer_goes_on() {
     let bench = Bench::new(1).await;
     let (before, epochs) = (bench.replica.published().view.fingerprint(), epochs(&bench));
     for _ in 0..3 {
-        assert_eq!(code_of(bench.write(broken).await), UNKNOWN_ERROR);
+        assert_eq!(code_of(bench.write(broken).await), codes::UNKNOWN_ERROR);
     }
     assert_eq!(bench.replica.published().view.fingerprint(), before);
     answer(bench.write(increment(0)).await);
@@ -38,7 +38,7 @@ async fn what_panics_on_the_pool_ends_like_what_panics_on_the_writer() {
         Some(_) => Err(failed(ErrorKind::BudgetSpent, "too long")),
         None => broken(draft),
     }));
-    assert_eq!(code_of(bench.writer.run(JobKind::Write { statement }).await), UNKNOWN_ERROR);
+    assert_eq!(code_of(bench.writer.run(JobKind::Write { statement }).await), codes::UNKNOWN_ERROR);
     answer(bench.write(increment(0)).await);
     bench.check_replica();
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use samyama_api::{Failure, OutputMemory};
+use samyama_api::{Failure, OutputMemory, codes, gql};
 use samyama_arrow::{ArrowEncoder, BATCH_BYTES, broken_end};
 use samyama_graph::Value;
 use serde_json::json;
@@ -37,8 +37,7 @@ impl ArrowBody {
         out: &mut Vec<u8>,
         memory: &mut OutputMemory,
     ) -> Result<(), Failure> {
-        let failed =
-            |why| Failure::new("Neo.ClientError.Statement.TypeError", "22G03", format!("The {why}."));
+        let failed = |why| Failure::new(codes::TYPE_ERROR, gql::INVALID_VALUE_TYPE, format!("The {why}."));
         let bytes = self.encoder.encode(is_last, memory).map_err(failed)?;
         memory.grow(out, bytes.len())?;
         out.extend(bytes);

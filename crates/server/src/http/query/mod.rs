@@ -28,7 +28,7 @@ use hyper::http::request::Parts;
 use hyper::{HeaderMap, Request, StatusCode};
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
-use samyama_api::{Auth, Backend, ConnectionInfo, Failure, Session};
+use samyama_api::{Auth, Backend, ConnectionInfo, Failure, Session, codes, gql};
 use samyama_bolt::Version;
 use samyama_session::limits::CLOSE_GRACE;
 use samyama_session::shares::address_slots::AddressSlot;
@@ -118,7 +118,7 @@ impl Queries {
         }
         logged_on.unwrap_or_else(|| {
             let why = "Too many concurrent logins. Retry the request.";
-            Err(Failure::new("Neo.TransientError.Request.NoThreadsAvailable", "51N73", why))
+            Err(Failure::new(codes::NO_THREADS_AVAILABLE, gql::LIMIT_REACHED, why))
         })?;
         *client.logged_on.lock() = Some(Arc::clone(&connection));
         client.slot.release();
@@ -132,7 +132,7 @@ impl Queries {
 pub fn while_starting(starting: &Starting, endpoint: Endpoint, headers: &HeaderMap) -> Answer {
     let format = Format::accepted(endpoint.api, headers).unwrap_or(Format::plain(endpoint.api));
     let why = format!("The node is starting: {}. Nothing was done.", starting.describe());
-    let failure = Failure::new("Neo.TransientError.Database.DatabaseUnavailable", "08N09", why);
+    let failure = Failure::new(codes::DATABASE_UNAVAILABLE, gql::DATABASE_UNAVAILABLE, why);
     refusal(format, StatusCode::SERVICE_UNAVAILABLE, &failure)
 }
 

@@ -10,7 +10,7 @@ use http_body_util::{BodyExt, Either, Full, StreamBody};
 use hyper::body::Frame;
 use hyper::header::{CONTENT_TYPE, HeaderValue, LOCATION, WWW_AUTHENTICATE};
 use hyper::{Response, StatusCode};
-use samyama_api::{Failure, ReceiveMemory, RecordSink};
+use samyama_api::{Failure, ReceiveMemory, RecordSink, codes, gql};
 use samyama_bolt::client::RecordReader;
 use samyama_bolt::limits::{FLUSH_BYTES, WRITE_STALL_TIMEOUT};
 use samyama_graph::Value;
@@ -89,7 +89,7 @@ pub fn refusal(format: Format, status: StatusCode, failure: &Failure) -> Answer 
 fn cut_off() -> Failure {
     let why = "The request was aborted: its user was dropped or suspended, or no memory was left for its \
          response. It may or may not have been committed.";
-    Failure::new("Neo.DatabaseError.Transaction.TransactionCommitFailed", "08007", why)
+    Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, why)
 }
 
 impl AnswerStream {

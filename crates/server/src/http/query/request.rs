@@ -8,7 +8,7 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::header::HeaderName;
 use hyper::{HeaderMap, StatusCode};
-use samyama_api::{Failure, TransactionOptions};
+use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_bolt::limits::{PARAMETERS_MAX, QUERY_BYTES_MAX};
 use samyama_exec::expression::functions::json::parsed_bytes;
 use samyama_graph::Map;
@@ -183,7 +183,7 @@ impl QueryRequest {
                 .and_then(|body| Self::of_query_api(endpoint.step, format.notation, body))
                 .map_err(Failure::invalid_request)?,
             Api::Transactional => Self::of_transactional_api(endpoint.step, headers, body)
-                .map_err(|why| Failure::new("Neo.ClientError.Request.InvalidFormat", "08N06", why))?,
+                .map_err(|why| Failure::new(codes::INVALID_FORMAT, gql::PROTOCOL_ERROR, why))?,
         };
         if endpoint.step == TransactionStep::Rollback && !request.statements.is_empty() {
             return Err(Failure::invalid_request("A rollback request cannot contain statements.").into());

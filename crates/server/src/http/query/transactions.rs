@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use hyper::StatusCode;
 use parking_lot::Mutex;
-use samyama_api::{Failure, Session};
+use samyama_api::{Failure, Session, codes, gql};
 use tokio::sync::oneshot;
 
 use super::Rejection;
@@ -72,15 +72,13 @@ fn not_found(id: &str, api: Api) -> Rejection {
     );
     match api {
         Api::Query => Rejection::invalid(StatusCode::NOT_FOUND, why),
-        Api::Transactional => {
-            Failure::new("Neo.ClientError.Transaction.TransactionNotFound", "25N14", why).into()
-        }
+        Api::Transactional => Failure::new(codes::TRANSACTION_NOT_FOUND, gql::TERMINATED, why).into(),
     }
 }
 
 fn in_use() -> Rejection {
     let why = "Another request is using this transaction. Wait for its response.";
-    let failure = Failure::new("Neo.ClientError.Transaction.TransactionAccessedConcurrently", "25N11", why);
+    let failure = Failure::new(codes::TRANSACTION_ACCESSED_CONCURRENTLY, gql::CONFLICT, why);
     Rejection { status: StatusCode::CONFLICT, failure }
 }
 

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use samyama_api::{ConnectionInfo, Failure, PullReply, RecordSink, Session, TransactionOptions};
+use samyama_api::{ConnectionInfo, Failure, PullReply, RecordSink, Session, TransactionOptions, codes};
 use samyama_base::watch;
 use samyama_graph::{Map, Value};
 use samyama_raft::MemberId;
 
-use crate::failures::{self, NOT_A_LEADER};
+use crate::failures::{self};
 use crate::forward::{ForwardConnection, ForwardError, Forwarder, Seen};
 use crate::run::ContainedSession;
 use crate::security::principal::Principal;
@@ -141,7 +141,7 @@ impl Remote {
                     return Ok(());
                 }
                 Err(ForwardError::Answered(told))
-                    if told.code != NOT_A_LEADER && !failures::is_not_done(&told) =>
+                    if told.code != codes::NOT_A_LEADER && !failures::is_not_done(&told) =>
                 {
                     return Err(told);
                 }
