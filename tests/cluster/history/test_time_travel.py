@@ -189,3 +189,20 @@ def test_a_point_in_time_copy_keeps_the_denials_of_its_source(db: samyama.Databa
     with pytest.raises(samyama.SamyamaError, match="There is no transaction 99"):
         db.execute("CREATE DATABASE never OPTIONS {copyOf: 'neo4j', asOf: 99}")
     assert db.execute(denied).values() == copied
+
+
+def test_a_large_transaction_is_undone_separately_from_its_tokens(db: samyama.Database) -> None:
+    with db.session() as session, session.begin_transaction() as tx:
+        tx.run("UNWIND range(1, 5000) AS i CREATE (:Bulk {own: i})").consume()
+        db.execute("CREATE (:Adopted)")
+        tx.run("CREATE (:Last)").consume()
+        db.execute("CREATE (:Later)")
+        tx.commit()
+    states = [
+        (
+            at(db, number, "RETURN COUNT { () }")[0][0],
+            at(db, number, "RETURN COUNT { (:Bulk) }")[0][0],
+        )
+        for number in range(latest(db)[0] + 1)
+    ]
+    assert states == [(0, 0), (0, 0), (1, 0), (1, 0), (2, 0), (5003, 5000)]

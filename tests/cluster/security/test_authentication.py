@@ -367,3 +367,9 @@ def test_authentication_begins_with_the_first_administrator(tmp_path: Path) -> N
             assert rejection_code(node, None) == "Unauthorized"
             # The credentials that the driver has sent at the beginning are checked now.
             assert session.run(CURRENT_USER).value() == ["ada"]
+
+
+def test_http_reports_login_throttling(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SAMYAMA_USER", "guesser")
+    monkeypatch.setenv("SAMYAMA_PASSWORD", "wrong")
+    assert [Admin(node.http).get("/status")[0] for _ in range(4)] == [401, 401, 401, 429]
