@@ -4,40 +4,85 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any, TypeVar
 
 from samyama import _core
 from samyama._base import codes
+from samyama._client.bookmarks import Bookmarks
 from samyama._client.connection import NETWORK_ERRORS, Connection
 from samyama._client.pool import Pool
-from samyama.errors import AuthError, OutcomeUnknown, SamyamaError, Unavailable, Unreachable
+from samyama._cypher import CypherError
+from samyama._cypher.parser import parse
+from samyama.errors import (
+    AuthError,
+    ClientError,
+    OutcomeUnknown,
+    QueryError,
+    SamyamaError,
+    Unavailable,
+    Unreachable,
+)
 
 __all__ = ["BoltBackend"]
 
 T = TypeVar("T")
 
 
+class _HostedElsewhere(Exception):
+    """The server does not host the database that a statement selects with USE. Nothing was executed."""
+
+
 class BoltBackend:
     """Holds a connection only while a transaction or a result is open, so a session survives a failover."""
 
-    def __init__(self, pool: Pool) -> None:
-        self._pool = pool
+    def __init__(self, pool: Pool, bookmarks: Bookmarks | None) -> None:
+        self._pool, self._bookmarks = pool, bookmarks
+        #: The options of the current transaction.
+        self._options: dict[str, Any] = {}
+        self._is_first_statement = self._rerouted = False
         self._connection: Connection | None = None
-        self._auto_commit = self._may_write = self._interrupted = self._closed = False
+        self._auto_commit = self._interrupted = self._closed = False
         #: Keeps an interrupt from reaching a connection that another session has since acquired.
         self._lock = threading.Lock()
 
     def begin(self, options: dict[str, Any] | None) -> None:
         self._auto_commit = False
-        self._start(options or {}, lambda bolt: bolt.begin(options))
+        self._start(options or {}, lambda bolt: bolt.begin(self._options))
 
     def run(
         self, query: str, parameters: dict[str, Any], options: dict[str, Any] | None
     ) -> tuple[list[str], int]:
-        if options is None:
-            return self._send(lambda bolt: bolt.run(query, parameters, None))
-        self._auto_commit = True
-        return self._start(options, lambda bolt: bolt.run(query, parameters, options))
+        if options is not None:
+            self._auto_commit = True
+        elif self._rerouted and _used_database(query) is None:
+            # It is meant for the session's database, of which the new server was not informed.
+            message = "Accessing more than one database per transaction is not allowed: repeat the USE clause."
+            raise QueryError(message, codes.ACCESS_MODE, "42NA5")
+
+        def request(bolt: _core.Client) -> tuple[list[str], int]:
+            may_reroute, self._is_first_statement = self._is_first_statement, False
+            try:
+                return bolt.run(query, parameters, self._options if self._auto_commit else None)
+            except ClientError as error:
+                if (
+                    may_reroute
+                    and self._pool.routed
+                    and error.code == codes.NOT_A_LEADER
+                    and _used_database(query) not in (None, self._options.get("database"))
+                ):
+                    raise _HostedElsewhere from None
+                raise
+
+        try:
+            return self._send(request) if options is None else self._start(options, request)
+        except _HostedElsewhere:
+            options = self._options | {"database": _used_database(query)}
+        if self._auto_commit:
+            return self._start(options, request)
+        self.begin(options)
+        self._rerouted = True
+        return self._send(request)
 
     def pull(
         self, qid: int, n: int | None, discard: bool, into: _core.ArrowEncoder | None
@@ -46,12 +91,12 @@ class BoltBackend:
             lambda bolt: bolt.pull(qid, n, discard, into), commits=self._auto_commit
         )
         if summary is not None and self._auto_commit:
-            self._release()
+            self._finish(summary.get("bookmark", ""))
         return rows, summary
 
     def commit(self) -> str:
         bookmark = self._send(_core.Client.commit, commits=True)
-        self._release()
+        self._finish(bookmark)
         return bookmark
 
     def rollback(self) -> None:
@@ -85,8 +130,11 @@ class BoltBackend:
         if self._closed:
             raise RuntimeError("the session is closed")
         self.reset()
-        self._may_write = not options.get("read_only")
+        if self._bookmarks and self._bookmarks.merged:
+            options = options | {"bookmarks": [self._bookmarks.merged]}
+        self._options, self._rerouted = options, False
         while True:
+            self._is_first_statement = True
             connection = self._connection = self._pool.acquire(options.get("database"))
             try:
                 return self._send(request)
@@ -103,7 +151,7 @@ class BoltBackend:
         except NETWORK_ERRORS as error:
             self._connection = None
             self._pool.demote(connection.server)
-            kind = OutcomeUnknown if commits and self._may_write else Unreachable
+            kind = OutcomeUnknown if commits and not self._options.get("read_only") else Unreachable
             raise kind(f"{connection.server}: {error}") from None
         except AuthError:
             # The user was dropped or suspended, which invalidates this connection for good.
@@ -116,6 +164,11 @@ class BoltBackend:
                 raise Unavailable(error.message, error.code, error.gql_status) from None
             raise
 
+    def _finish(self, bookmark: str) -> None:
+        if self._bookmarks:
+            self._bookmarks.add(bookmark)
+        self._release()
+
     def _release(self) -> None:
         with self._lock:
             connection, self._connection = self._connection, None
@@ -123,3 +176,11 @@ class BoltBackend:
         # A late interrupt would cancel the next request on this connection.
         if connection is not None and not interrupted:
             self._pool.release(connection)
+
+
+@lru_cache(256)
+def _used_database(query: str) -> str | None:
+    try:
+        return parse(query).database
+    except CypherError as error:
+        raise QueryError(str(error), codes.SYNTAX_ERROR, "42001") from None

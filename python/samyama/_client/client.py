@@ -8,6 +8,7 @@ from samyama import _core
 from samyama._client.address import Address
 from samyama._client.base import BaseDatabase
 from samyama._client.bolt import BoltBackend
+from samyama._client.bookmarks import Bookmarks
 from samyama._client.login import Login
 from samyama._client.pool import Pool
 from samyama._client.retry import DEFAULT_RETRY, RetryPolicy
@@ -51,7 +52,7 @@ def connect(
         case _:
             raise ValueError("`auth` must be a pair of strings: (user, password)")
     login = Login.resolve(user, password, None if ca is None else str(Path(ca).absolute()))
-    client = Client(uri, login, retry=RetryPolicy(retry_s))
+    client = Client(uri, login, retry=RetryPolicy(retry_s), bookmarks=Bookmarks())
     client.server_address()
     return client
 
@@ -76,7 +77,10 @@ class Client(BaseDatabase):
         *,
         retry: RetryPolicy = DEFAULT_RETRY,
         program: str = "samyama",
+        bookmarks: Bookmarks | None = None,
     ) -> None:
+        # The tools pass none: some outlive a restore of the cluster, which invalidates bookmarks.
+        self._bookmarks = bookmarks
         self.uri, self._address, self._login, self._retry = uri, Address.parse(uri), login, retry
         self._pool = Pool(self._address, login, f"{program}/{_core.version()}")
 
@@ -103,4 +107,4 @@ class Client(BaseDatabase):
 
     def _backend(self) -> BoltBackend:
         self._pool.require_open()
-        return BoltBackend(self._pool)
+        return BoltBackend(self._pool, self._bookmarks)

@@ -8,8 +8,8 @@ import socket
 import threading
 import time
 from collections.abc import Callable
-from typing import TypeVar
-from weakref import WeakMethod
+from typing import Protocol, TypeVar
+from weakref import ref
 
 from samyama import _core
 from samyama._client.retry import Poll
@@ -20,7 +20,8 @@ T = TypeVar("T")
 
 #: The connection is closed when it raises one of these.
 NETWORK_ERRORS = (ConnectionError, TimeoutError)
-_PROBE_INTERVAL_S = 2.0
+_PROBE_INTERVAL_S = 0.5
+_FIRST_PROBE_TIMEOUT_S = 1.0
 _SILENCE_MAX_S = 15.0
 
 
@@ -31,6 +32,8 @@ class Connection:
         self.server, self._bolt, self._pid = server, bolt, os.getpid()
         #: Set if the connection comes from the pool, where the server may have closed it.
         self.idle_since: float | None = None
+        #: The database that it was last routed for.
+        self.database: str | None = None
         #: When the pending request was sent.
         self.waiting_since = float("inf")
         self._close_reason: str | None = None
@@ -63,42 +66,54 @@ class Connection:
             self._bolt.close()
 
 
-def watch(source: WeakMethod[Callable[[], list[Connection]]], stop: threading.Event) -> None:
+class _Pool(Protocol):
+    def connections(self) -> list[Connection]: ...
+    def has_other_leader(self, database: str | None, server: str) -> bool: ...
+
+
+def watch(source: ref[_Pool], stop: threading.Event) -> None:
     """Close the connections to frozen or unreachable servers, until ``stop`` is set or ``source`` is freed.
 
     A read timeout cannot do this, because a healthy server is also silent during a long query.
     """
+    while not stop.wait(_PROBE_INTERVAL_S) and (pool := source()):
+        sent_before = time.monotonic() - _PROBE_INTERVAL_S
+        for server in {connection.server for connection in pool.connections()}:
+            _check_server(pool, server, sent_before)
+        del pool
+
+
+def _check_server(pool: _Pool, server: str, sent_before: float) -> None:
+    """Abandon a silent server as soon as the cluster has replaced it, or else after ``_SILENCE_MAX_S``."""
 
     def connections() -> list[Connection]:
-        return method() if (method := source()) else []
+        return [connection for connection in pool.connections() if connection.server == server]
 
-    while not stop.wait(_PROBE_INTERVAL_S) and source():
-        sent_before = time.monotonic() - _PROBE_INTERVAL_S
-        for server in _servers_owing_reply(connections(), sent_before):
-            if any(_responds(server) for _ in Poll(_SILENCE_MAX_S)):
-                continue
-            # A server that accepts no new connections may still have served the existing ones.
-            if server in _servers_owing_reply(connections(), sent_before):
-                _disconnect(connections(), server)
+    def waiting() -> list[Connection]:
+        # A server that accepts no new connections may still serve the existing ones.
+        return [
+            connection for connection in connections() if connection.waiting_since < sent_before
+        ]
 
-
-def _disconnect(connections: list[Connection], server: str) -> None:
-    for connection in connections:
-        if connection.server == server:
-            connection.close(f"no response for {_SILENCE_MAX_S:g} s")
-
-
-def _servers_owing_reply(connections: list[Connection], sent_before: float) -> set[str]:
-    return {
-        connection.server for connection in connections if connection.waiting_since < sent_before
-    }
+    started = time.monotonic()
+    for _ in Poll(_SILENCE_MAX_S):
+        # The timeout grows, so that a slow network is not mistaken for silence.
+        timeout_s = _FIRST_PROBE_TIMEOUT_S + (time.monotonic() - started) / 4
+        if not waiting() or _responds(server, timeout_s):
+            return
+        databases = {connection.database for connection in waiting()}
+        if all(pool.has_other_leader(database, server) for database in databases):
+            break
+    if waiting():
+        for connection in connections():
+            connection.close(f"no response for {time.monotonic() - sent_before:.1f} s")
 
 
-def _responds(server: str) -> bool:
+def _responds(server: str, timeout_s: float) -> bool:
     """The kernel accepts connections for a frozen process, but only a running one closes them. Needs no login."""
     host, _, port = server.rpartition(":")
     try:
-        with socket.create_connection((host.strip("[]"), int(port)), _SILENCE_MAX_S) as probe:
+        with socket.create_connection((host.strip("[]"), int(port)), timeout_s) as probe:
             probe.shutdown(socket.SHUT_WR)
             probe.recv(1)
     except (TimeoutError, socket.gaierror):

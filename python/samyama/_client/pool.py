@@ -7,7 +7,8 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Iterable
-from weakref import WeakMethod, WeakSet
+from contextlib import suppress
+from weakref import WeakSet, ref
 
 from samyama import _core
 from samyama._base import codes
@@ -44,7 +45,7 @@ class Pool:
         self._closed = threading.Event()
         self._pid = os.getpid()
         # A strong reference would keep an unclosed client alive.
-        arguments = WeakMethod(self._connections), self._closed
+        arguments = ref(self), self._closed
         threading.Thread(target=watch, args=arguments, name="samyama-watchdog", daemon=True).start()
 
     def acquire(self, database: str | None) -> Connection:
@@ -58,7 +59,7 @@ class Pool:
         for server in candidates:
             try:
                 if not self.routed or server in cached:
-                    return self._checkout(server)
+                    return self._checkout(server, database)
                 return self._route(server, database)
             except (OSError, TransientError) as error:
                 self.demote(server)
@@ -84,6 +85,26 @@ class Pool:
             }
             self._servers.sort(key=lambda known: known == server)
 
+    def has_other_leader(self, database: str | None, server: str) -> bool:
+        """Return whether the first other member that responds routes a database's writes away from ``server``."""
+        with self._lock:
+            routers = [router for router in self._servers if router != server]
+        for router in routers:
+            # RuntimeError means that the client was closed.
+            with suppress(OSError, SamyamaError, RuntimeError):
+                connection = self._checkout(router, database)
+                # The watchdog is the caller, so it cannot end this request.
+                timeout = threading.Timer(_CONNECT_TIMEOUT_S, connection.close)
+                timeout.start()
+                try:
+                    roles, _ = _routing_table(connection)
+                finally:
+                    timeout.cancel()
+                    timeout.join()
+                self.release(connection)
+                return roles["WRITE"][:1] not in ([], [server])
+        return False
+
     def add_servers(self, servers: Iterable[str]) -> None:
         """Allow failover to these members, even if the URI named a single server."""
         with self._lock:
@@ -102,19 +123,20 @@ class Pool:
         if self._pid != os.getpid():
             return
         self._closed.set()
-        for connection in self._connections():
+        for connection in self.connections():
             connection.close()
         with self._lock:
             self._idle.clear()
 
-    def _connections(self) -> list[Connection]:
+    def connections(self) -> list[Connection]:
         with self._lock:
             return list(self._open)
 
-    def _checkout(self, server: str) -> Connection:
+    def _checkout(self, server: str, database: str | None) -> Connection:
         with self._lock:
             idle = self._idle[server].pop() if self._idle[server] else None
         if idle is not None:
+            idle.database = database
             try:
                 if time.monotonic() - (idle.idle_since or 0) > _PING_AFTER_IDLE_S:
                     idle.call(_core.Client.reset)
@@ -123,7 +145,9 @@ class Pool:
                 with self._lock:
                     # The others have been idle for even longer.
                     self._idle[server].clear()
-        return self._connect(server)
+        connection = self._connect(server)
+        connection.database = database
+        return connection
 
     def _connect(self, server: str) -> Connection:
         rejection, expiry = self._rejections.get(server, (None, 0.0))
@@ -149,9 +173,9 @@ class Pool:
 
         Falls back to the router itself, which explains why if it cannot run a statement.
         """
-        connection = self._checkout(router)
+        connection = self._checkout(router, database)
         try:
-            table = connection.call(lambda bolt: bolt.route(router, database))
+            roles, ttl_s = _routing_table(connection)
         except NETWORK_ERRORS:
             if connection.idle_since is None:
                 raise
@@ -161,18 +185,17 @@ class Pool:
             connection.call(_core.Client.reset)
             return connection
         connection.idle_since = None
-        roles = defaultdict(list, {entry["role"]: entry["addresses"] for entry in table["servers"]})
         with self._lock:
             # Keep the order, so that a demoted server stays last.
             members = [router, *roles["WRITE"], *roles["ROUTE"]]
             known = [server for server in self._servers if server in members]
             self._servers = list(dict.fromkeys([*known, *members]))
-        expiry = time.monotonic() + table["ttl"]
+        expiry = time.monotonic() + ttl_s
         for server in dict.fromkeys([*roles["WRITE"], *roles["READ"]]):
             if server == router:
                 break
             try:
-                connection, unused = self._checkout(server), connection
+                connection, unused = self._checkout(server, database), connection
                 self.release(unused)
             except (OSError, TransientError):
                 continue
@@ -183,3 +206,10 @@ class Pool:
         with self._lock:
             self._routes[database] = (connection.server, expiry)
         return connection
+
+
+def _routing_table(connection: Connection) -> tuple[dict[str, list[str]], float]:
+    """Return the servers of the connection's database by role, and their TTL. The first writer is the leader."""
+    table = connection.call(lambda bolt: bolt.route(connection.server, connection.database))
+    roles = {entry["role"]: entry["addresses"] for entry in table["servers"]}
+    return defaultdict(list, roles), table["ttl"]

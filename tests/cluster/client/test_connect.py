@@ -20,7 +20,7 @@ from tests.cluster.security.tenants import PASSWORD, secured
 import samyama
 from samyama._client import connection
 from samyama.errors import AuthError, OutcomeUnknown, Unreachable
-from samyama.testing import Cluster
+from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster
 
@@ -185,25 +185,74 @@ def test_a_key_that_may_have_expired_is_not_resent(
             WRITES["keyed"](db, f"expired {proxy.uri}")
 
 
+@pytest.mark.parametrize(("scheme", "silence_max_s"), [("neo4j", float("inf")), ("bolt", 0.5)])
 def test_the_client_leaves_a_frozen_server(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, scheme: str, silence_max_s: float
 ) -> None:
+    """With routing, the election of another leader ends the wait, not a timeout."""
     leader = cluster.leader()
-    assert connection._responds(leader.bolt)
-    monkeypatch.setattr(connection, "_PROBE_INTERVAL_S", 0.05)
+    assert connection._responds(leader.bolt, 60)
     monkeypatch.setattr("samyama._client.pool._CONNECT_TIMEOUT_S", 2)
-    with samyama.connect(leader.neo4j_uri) as db:
+    with samyama.connect(f"{scheme}://{leader.bolt}") as db:
         transaction = db.begin()
         transaction.run("CREATE ()")
         frozen = next(node for node in cluster if node.bolt == db.server_address())
         frozen.pause()
-        monkeypatch.setattr(connection, "_SILENCE_MAX_S", 0.5)
+        monkeypatch.setattr(connection, "_SILENCE_MAX_S", silence_max_s)
         try:
             with pytest.raises(OutcomeUnknown, match="no response"):
                 transaction.commit()
-            WRITES["keyed"](db, "frozen")
+            if scheme == "neo4j":
+                WRITES["keyed"](db, "frozen")
         finally:
             frozen.resume()
+
+
+def test_use_is_routed_to_a_member_that_hosts_the_database(cluster: Cluster) -> None:
+    with samyama.connect(cluster.uri) as db:
+        for name in ("one", "two"):
+            db.execute_query(f"CREATE DATABASE {name} TOPOLOGY 1 PRIMARY WAIT")
+        assert db.server_address("one") != db.server_address("two")
+        assert not db._pool.has_other_leader("one", db.server_address("one"))
+        session, create = db.session(database="one"), "USE two CREATE ()"
+        session.run(create)
+        with session.begin_transaction() as transaction:
+            transaction.run(create)
+            transaction.run(create)
+        for first, second in [(create, "CREATE ()"), ("CREATE ()", create)]:
+            transaction = session.begin_transaction()
+            transaction.run(first)
+            with pytest.raises(samyama.QueryError, match="more than one database"):
+                transaction.run(second)
+        with pytest.raises(samyama.QueryError, match="Multiple graphs"):
+            session.run(f"{create} RETURN 1 AS x UNION CREATE () RETURN 1 AS x")
+        counts = [
+            session.run(f"{use} MATCH (n) RETURN count(n)").value() for use in ("USE two", "")
+        ]
+        assert counts == [[3], [0]]
+
+
+def test_a_lagging_member_never_hides_the_clients_own_writes() -> None:
+    read = samyama.Query("MATCH (n) RETURN count(n)", {"samyama.read": "bookmark"})
+    with Cluster(3, settings={"reads": {"timeout_ms": 1_000}}) as cluster:
+        cluster.wait_equal()
+        (lagging := cluster.followers()[0]).stop()
+        uri = "neo4j://" + ",".join(node.bolt for node in cluster)
+        with samyama.connect(uri) as auto_commit, samyama.connect(uri) as explicit:
+            WRITES["keyed"](auto_commit, "first")
+            WRITES["managed"](explicit, "second")
+            for node in cluster:
+                if node is not lagging:
+                    node.kill()
+            lagging.start()
+            for db in (auto_commit, explicit):
+
+                def waits_for_bookmark(db: samyama.Client = db) -> bool:
+                    with pytest.raises(samyama.TransientError) as error:
+                        db.execute(read)
+                    return error.value.code.endswith("BookmarkTimeout")
+
+                wait_until("the member to start", waits_for_bookmark)
 
 
 FORK = """

@@ -89,7 +89,8 @@ class Endpoint:
         with self._session("READ") as session:
             transaction = session.begin_transaction()
             transaction.run(_LANGUAGE + COUNT_NODES).consume()
-            return transaction.commit()
+            # The other parts repeat what the client has seen of other databases.
+            return transaction.commit().partition(",")[0]
 
     @contextmanager
     def graph(self) -> Iterator[GraphSource]:
