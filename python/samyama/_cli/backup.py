@@ -339,7 +339,7 @@ def _print_summary(saved: BackupDirectory, verdict: str) -> None:
     echo(
         f"{saved.location}: {verdict}, with users and privileges, as of {saved.began:%Y-%m-%d %H:%M:%S} UTC"
     )
-    for name, database in saved.catalog().databases.items():
+    for name, database in saved.catalog.databases.items():
         if database.seeding:
             what = f"`{name}` is a read-only copy, or was still being imported or restored"
             echo(f"Warning: {what}, in which case it may be incomplete.", err=True)

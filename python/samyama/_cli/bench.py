@@ -9,9 +9,10 @@ import msgspec
 from rich.table import Table
 
 from samyama._base.exit_codes import Exit
-from samyama._cli.connection import usage_errors
+from samyama._cli.connection import connect, current_login, login_options, usage_errors
 from samyama._cli.output import echo, json_option
 from samyama._cli.terminal import Console
+from samyama._client.address import Address
 from samyama._ops.load_generator import (
     Generator,
     Load,
@@ -40,7 +41,7 @@ def command() -> None:
     multiple=True,
     default=["127.0.0.1:7687"],
     show_default=True,
-    help="Bolt address, as HOST:PORT. Repeatable.",
+    help="Bolt address, as HOST:PORT, or bolt+s://HOST:PORT with --ca. Repeatable.",
 )
 @click.option("--connections", default=64, show_default=True, help="Number of connections.")
 @click.option("--depth", default=1, show_default=True, help="Pipelined requests per connection.")
@@ -59,6 +60,7 @@ def command() -> None:
     metavar="NAME=VALUE",
     help="VALUE is sequence:FROM, random:FROM:UNTIL, bytes:LENGTH, an integer or a string. Repeatable.",
 )
+@login_options
 @json_option
 def run(
     statement: str,
@@ -78,8 +80,10 @@ def run(
     Example:
       samyama bench run 'MATCH (n:U {id: $id}) RETURN n.name' --param id=random:0:100000 --depth 16
     """
+    servers, ca = _servers(addresses)
     load = Load(
-        addresses=list(addresses),
+        addresses=servers,
+        authority_file=ca,
         statement=statement,
         parameters=dict(_parameter(text) for text in parameters),
         connections=connections,
@@ -89,9 +93,13 @@ def run(
         duration_ms=round(duration_s * 1000),
         read_level=read_level,
     )
+    # Verify the password once: a failed login on each connection would lock the user out.
+    connect(addresses[0]).close()
+    user, password = current_login().auth or (None, None)
     with usage_errors():
         try:
-            report = run_load(load)
+            # `load` itself has no credentials, because --json prints it.
+            report = run_load(msgspec.structs.replace(load, user=user, password=password))
         except OSError as error:
             raise Unreachable(str(error)) from None
     if as_json:
@@ -99,6 +107,18 @@ def run(
     else:
         _print_report(report)
     sys.exit(Exit.FAILED if report.errors else Exit.OK)
+
+
+def _servers(addresses: tuple[str, ...]) -> tuple[list[str], str | None]:
+    """Return each address as HOST:PORT, and the CA file if they use TLS."""
+    with usage_errors():
+        parsed = [Address.parse(address) for address in addresses]
+    ca = current_login().ca if parsed[0].verify else None
+    if any(address.routed or address.verify != (True if ca else None) for address in parsed):
+        raise click.UsageError(
+            "specify all addresses as HOST:PORT, or all as bolt+s://HOST:PORT with --ca"
+        )
+    return [address.servers[0] for address in parsed], ca
 
 
 def _parameter(text: str) -> tuple[str, Generator]:

@@ -12,13 +12,13 @@ from typing import Any
 
 import click
 
+from samyama._base.database_names import DEFAULT_DATABASE
 from samyama._cli.connection import (
     connect,
     server_options,
     usage_errors,
 )
 from samyama._cli.output import EchoHandler
-from samyama._client.status import DEFAULT_DATABASE
 from samyama.changes import ChangeFeed
 from samyama.changes.kafka import KafkaSink
 from samyama.changes.lines import LinesSink

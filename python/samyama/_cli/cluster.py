@@ -12,6 +12,7 @@ import msgspec
 from rich.table import Table
 from rich.text import Text
 
+from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._base.exit_codes import Exit
 from samyama._cli import creation, replicas
 from samyama._cli import members as members_commands
@@ -24,7 +25,6 @@ from samyama._cli.output import echo, json_option
 from samyama._cli.terminal import Console
 from samyama._client.admin import Admin
 from samyama._client.retry import Poll
-from samyama._client.status import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._ops.cluster.databases import DatabaseSurvey, by_database
 from samyama._ops.cluster.diagnosis import Finding, diagnose, is_healthy
 from samyama._ops.cluster.survey import NodeResponse, Survey, take_survey

@@ -20,6 +20,7 @@ from samyama._client.retry import DEFAULT_RETRY, RetryPolicy
 __all__ = [
     "DEFAULT_URI",
     "URI_VARIABLE",
+    "check_ca",
     "check_local",
     "cluster_options",
     "connect",
@@ -72,7 +73,16 @@ def cluster_options(function: F) -> F:
 
 
 def http_addresses(addresses: tuple[str, ...]) -> tuple[str, ...]:
-    return addresses or (DEFAULT_HTTP,)
+    addresses = addresses or (DEFAULT_HTTP,)
+    for address in addresses:
+        check_ca(address)
+    return addresses
+
+
+def check_ca(http_address: str) -> None:
+    """Reject ``--ca`` if it would not be used, because the user then expects TLS to protect the password."""
+    if not http_address.startswith("https://"):
+        reject_options(("ca",), f"needs addresses that begin with https://, got {http_address}")
 
 
 def current_login() -> Login:

@@ -2,17 +2,30 @@
 
 from __future__ import annotations
 
+import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from samyama._base.exit_codes import Exit
+from samyama._cli.output import echo
 from samyama._engine.config import ConfigError
 from samyama.errors import CheckFailed, OutcomeUnknown, SamyamaError
 
-__all__ = ["describe", "exit_code", "on_failure"]
+__all__ = ["DiskFailed", "NodeFailed", "describe", "exit_code", "on_failure", "report"]
+
+
+class DiskFailed(Exception):
+    """A running node stopped because of an I/O error."""
+
+
+class NodeFailed(Exception):
+    """A running node stopped because of a bug in the engine. Its log has the backtrace."""
+
 
 #: The first match wins. Any other exception is a bug.
 _EXIT_CODES: dict[type[BaseException], Exit] = {
+    DiskFailed: Exit.DISK_FAILED,
+    NodeFailed: Exit.BUG,
     OutcomeUnknown: Exit.UNKNOWN,
     ConnectionError: Exit.UNREACHABLE,
     CheckFailed: Exit.FAILED,
@@ -27,6 +40,16 @@ _EXIT_CODES: dict[type[BaseException], Exit] = {
 
 def exit_code(error: BaseException) -> Exit:
     return next((code for kind, code in _EXIT_CODES.items() if isinstance(error, kind)), Exit.BUG)
+
+
+def report(command: str | None, error: BaseException) -> Exit:
+    """Print the error that ends a command, and return its exit code."""
+    message = describe(error)
+    if not isinstance(error, tuple(_EXIT_CODES)):
+        echo("".join(traceback.format_exception(error)), err=True, nl=False)
+        message = "this is a bug; please report it with the lines above and the command"
+    echo(f"samyama {command}: {message}", err=True)
+    return exit_code(error)
 
 
 def describe(error: BaseException) -> str:

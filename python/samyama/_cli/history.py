@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from samyama._base.database_names import DEFAULT_DATABASE
 from samyama._cli.backup import archive_store, parse_until
 from samyama._cli.connection import (
     DEFAULT_URI,
@@ -19,7 +20,6 @@ from samyama._cli.output import echo, json_option
 from samyama._client.convert.json_values import encode_json
 from samyama._client.convert.literals import display
 from samyama._client.session import Transaction
-from samyama._client.status import DEFAULT_DATABASE
 from samyama._transfer.archive import Archive, Until
 from samyama._transfer.archive.layout import time_of
 

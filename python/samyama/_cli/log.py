@@ -12,6 +12,7 @@ import click
 import msgspec
 from rich.progress import Progress
 
+from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.exit_codes import Exit
 from samyama._cli.output import echo, json_option
 from samyama._cli.terminal import Console
@@ -25,7 +26,8 @@ from samyama._ops.inspect.render import (
     record_documents,
     verdict_lines,
 )
-from samyama._ops.salvage import Refused, SalvagedDatabase, salvage
+from samyama._ops.salvage import SalvagedDatabase, salvage
+from samyama.errors import Rejected
 
 __all__ = ["DATABASE", "command", "progress_bar"]
 
@@ -110,8 +112,7 @@ def show(
         for line in log_lines(log, selection, effects=effects):
             echo(line)
     if log.damage is not None:
-        echo(f"DAMAGED {log.damage}", err=True)
-        sys.exit(Exit.FAILED)
+        raise log.damage
 
 
 @command.command("verify")
@@ -175,9 +176,8 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
         with progress_bar() as on_progress:
             log = read_log(log_directory(directory))
             found = replay(directory, at, on_progress, group_of(directory, database, log), log)
-    except (Damage, ValueError) as error:
-        echo(str(error), err=True)
-        sys.exit(Exit.FAILED)
+    except ValueError as error:
+        raise Rejected(str(error)) from None
     document = {
         "index": found.index,
         "transaction_number": found.graph.transaction_number,
@@ -220,12 +220,8 @@ def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bo
     \b
     Example: samyama log salvage data --to data-salvaged
     """
-    try:
-        with progress_bar() as on_progress:
-            done = salvage(directory, target, standalone=standalone, progress=on_progress)
-    except (Refused, Damage, OSError) as error:
-        echo(f"samyama: {error}", err=True)
-        sys.exit(Exit.REJECTED)
+    with progress_bar() as on_progress:
+        done = salvage(directory, target, standalone=standalone, progress=on_progress)
     if as_json:
         echo(msgspec.json.format(msgspec.json.encode(done), indent=2))
         return
@@ -254,7 +250,7 @@ def _describe_salvaged(database: SalvagedDatabase) -> str:
         parts.append("this node had no replica")
     else:
         parts.append("nothing is lost")
-    if database.name == "system" and (database.lost_entries or database.may_lose_more):
+    if database.name == SYSTEM_DATABASE and (database.lost_entries or database.may_lose_more):
         parts.append("changes to users, privileges and databases may be lost too")
     if database.is_renamed:
         parts.append("`system` did not list it, so this name was generated")
@@ -281,11 +277,7 @@ def move(directory: Path, to: str) -> None:
     """
     from samyama import _core
 
-    try:
-        entries = _core.move_log(directory, to)
-    except OSError as error:
-        echo(str(error), err=True)
-        sys.exit(Exit.FAILED)
+    entries = _core.move_log(directory, to)
     if entries is None:
         echo(f"{directory}: the log is kept in {to} already")
     else:

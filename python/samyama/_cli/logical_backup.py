@@ -11,6 +11,7 @@ from pathlib import Path
 import click
 
 from samyama._base import codes
+from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.directory import (
     staged_file,
 )
@@ -22,7 +23,6 @@ from samyama._cli.connection import (
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
 from samyama._cli.transfer import interruptible, open_graph, snapshot_sink, writing_to
-from samyama._client.status import SYSTEM_DATABASE
 from samyama._transfer.backup.logical import BackupSink, BackupSource, Header, JsonLinesSink
 from samyama._transfer.cypher_sink import ScriptSink, SessionSink
 from samyama._transfer.pipeline import Counts

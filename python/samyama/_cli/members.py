@@ -11,6 +11,7 @@ from rich.progress import BarColumn, TextColumn, TimeElapsedColumn
 from rich.progress import Progress as Bar
 
 from samyama._cli.connection import (
+    check_ca,
     cluster_options,
     current_login,
     http_addresses,
@@ -53,10 +54,11 @@ def add(new: str, addresses: tuple[str, ...], timeout_s: float) -> None:
     \b
     Example: samyama cluster add 10.0.0.4:7474 10.0.0.1:7474
     """
+    check_ca(new)
     with _progress() as on_progress:
         members = Members(http_addresses(addresses), current_login(), timeout_s, on_progress)
         node = add_member(members, new)
-    _report(members, f"node {node.id} is a voting member")
+    _report(members, f"node {node.id} is a voting member", has_grown=True)
 
 
 @click.command()
@@ -71,6 +73,7 @@ def replace(old: int, new: str, addresses: tuple[str, ...], timeout_s: float) ->
     \b
     Example: samyama cluster replace 3 10.0.0.4:7474 10.0.0.1:7474
     """
+    check_ca(new)
     with _progress() as on_progress:
         members = Members(http_addresses(addresses), current_login(), timeout_s, on_progress)
         node = add_member(members, new, instead_of=old)
@@ -147,7 +150,7 @@ def _measure(progress: Progress) -> tuple[int, int, str]:
     return done, total, f"{progress.database} on node {progress.id}: {text}"
 
 
-def _report(members: Members, message: str) -> None:
+def _report(members: Members, message: str, *, has_grown: bool = False) -> None:
     echo(message)
     try:
         _, leader = members.survey()
@@ -156,7 +159,7 @@ def _report(members: Members, message: str) -> None:
     voters = [str(member.id) for member in leader.members if member.voter]
     count = len(voters)
     echo(f"voters: {', '.join(voters)}")
-    if count == 2:
+    if has_grown and count == 2:
         risk = (
             "or after losing its disk it would serve an empty database until a member contacts it"
         )

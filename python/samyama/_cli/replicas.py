@@ -27,7 +27,7 @@ def _find(node: str, addresses: tuple[str, ...]) -> tuple[Survey, int]:
     if not node.isdigit() and ":" not in node:
         raise click.UsageError(f"expected a node id or HOST:PORT, got {node}")
     survey = take_survey(
-        (http_addresses(addresses)) if node.isdigit() else (node, *addresses), current_login()
+        http_addresses(addresses if node.isdigit() else (node, *addresses)), current_login()
     )
     newest = survey.require_response()
     id = int(node) if node.isdigit() else Admin(node, current_login()).status().id

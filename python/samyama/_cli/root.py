@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import importlib
 import sys
-import traceback
 from typing import Any
 
 import click
 
 from samyama import _core
 from samyama._base.escaping import printable
-from samyama._base.exit_codes import Exit
-from samyama._cli.failures import describe, exit_code
+from samyama._cli.failures import report
 from samyama._cli.output import echo
 
 __all__ = ["main"]
@@ -75,12 +73,7 @@ class _Root(click.Group):
         except (click.ClickException, click.Abort, click.exceptions.Exit, BrokenPipeError):
             raise
         except (Exception, KeyboardInterrupt) as error:
-            code, message = exit_code(error), describe(error)
-            if code is Exit.BUG:
-                echo(traceback.format_exc(), err=True, nl=False)
-                message = "this is a bug; please report it with the lines above and the command"
-            echo(f"samyama {context.invoked_subcommand}: {message}", err=True)
-            sys.exit(code)
+            sys.exit(report(context.invoked_subcommand, error))
 
 
 def _load(name: str) -> click.Command:

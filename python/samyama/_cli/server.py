@@ -9,6 +9,8 @@ import os
 import signal
 import sys
 import time
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 from types import FrameType
 
@@ -18,8 +20,9 @@ import msgspec
 from samyama._base.directory import check_not_foreign
 from samyama._base.exit_codes import Exit
 from samyama._cli.config_command import config_option
+from samyama._cli.failures import DiskFailed, NodeFailed, report
 from samyama._cli.output import echo
-from samyama._engine.config import load
+from samyama._engine.config import ConfigError, load
 from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.procedures.defined import Definitions
 from samyama._engine.procedures.own import OwnProcedures
@@ -31,7 +34,7 @@ __all__ = ["command"]
 #: Signals do not interrupt native code, so the main thread polls for them.
 POLL_INTERVAL_S = 0.1
 DISK_FAILED = (
-    "samyama server: no write was acknowledged after the failure. Free space or replace the disk, then restart; "
+    "No write was acknowledged after the failure. Free space or replace the disk, then restart; "
     "if the node does not start, replace it or restore a backup. "
     "`samyama log verify` locates any corruption."
 )
@@ -115,13 +118,14 @@ def command(
             echo(
                 "WARNING: storage.fsync is off: a power failure loses acknowledged writes", err=True
             )
+        code = Exit.OK
         try:
-            procedures = OwnProcedures(settings)
-        except ValueError as error:
-            echo(f"samyama server: {error}", err=True)
-            sys.exit(Exit.USAGE)
-        code = run(msgspec.json.encode(settings).decode(), procedures.definitions)
-        procedures.close()
+            with _invalid_settings():
+                procedures = OwnProcedures(settings)
+            with closing(procedures):
+                run(msgspec.json.encode(settings).decode(), procedures.definitions)
+        except Exception as error:
+            code = report("server", error)
     # Skip interpreter shutdown: it restores default signal handlers, so a late signal would change the exit code.
     os._exit(code)
 
@@ -145,8 +149,16 @@ def _call_glibc(name: str, *arguments: int) -> None:
         function(*arguments)
 
 
-def run(document: str, procedures: Definitions) -> int:
-    """Run a node with this configuration and these procedures, and return the exit code."""
+@contextmanager
+def _invalid_settings() -> Iterator[None]:
+    try:
+        yield
+    except ValueError as error:
+        raise ConfigError(str(error)) from None
+
+
+def run(document: str, procedures: Definitions) -> None:
+    """Run a node until it stops. Raises: ConfigError, OSError: it cannot start. DiskFailed, NodeFailed."""
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     _call_glibc("mallopt", M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
     from samyama._core import Node, meter_process
@@ -164,17 +176,11 @@ def run(document: str, procedures: Definitions) -> int:
         numbers.append(signal.SIGHUP)
     for number in numbers:
         signal.signal(number, stop)
-    try:
+    with _invalid_settings():
         if directory := msgspec.json.decode(document)["node"]["data_directory"]:
             check_not_foreign(Path(directory))
         compilers = CompilerPool(meter_process)
         node = Node.start(document, procedures, CONSOLE, compilers)
-    except ValueError as error:
-        echo(f"samyama server: {error}", err=True)
-        return Exit.USAGE
-    except OSError as error:
-        echo(f"samyama server: {error}", err=True)
-        return Exit.REJECTED
     # A collection that visited all modules would make a quick compilation look slow.
     gc.freeze()
     trimmed_at = time.monotonic()
@@ -188,10 +194,6 @@ def run(document: str, procedures: Definitions) -> int:
                 # Blocks until the node has stopped; further signals have no effect.
                 node.stop(True)
     except OSError as error:
-        echo(f"samyama server: the node's disk failed: {error}", err=True)
-        echo(DISK_FAILED, err=True)
-        return Exit.DISK_FAILED
+        raise DiskFailed(f"the node's disk failed: {error}\n{DISK_FAILED}") from None
     except RuntimeError as error:
-        echo(f"samyama server: the node failed: {error}", err=True)
-        return Exit.BUG
-    return Exit.OK
+        raise NodeFailed(f"the node failed: {error}") from None

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import sys
 from pathlib import Path
 
 import click
 import msgspec
 
-from samyama._base.exit_codes import Exit
 from samyama._cli.log import DATABASE, progress_bar
 from samyama._cli.output import echo, json_option
-from samyama._ops.inspect import Damage, group_of, open_snapshot, snapshot_files, snapshots_of
+from samyama._ops.inspect import group_of, open_snapshot, snapshot_files, snapshots_of
 from samyama._ops.inspect.render import plain, snapshot_lines, state_document
 
 __all__ = ["command"]
@@ -36,15 +34,11 @@ def show(path: Path, database: str | None, head_only: bool, as_json: bool) -> No
     \b
     Example: samyama snapshot show data --database films
     """
-    try:
-        file = _newest(path, database) if path.is_dir() else path
-        with open_snapshot(file) as snapshot, progress_bar() as on_progress:
-            content = None
-            if not head_only:
-                content = snapshot.scan(lambda done, total: on_progress(file.name, done, total))
-    except Damage as damage:
-        echo(f"DAMAGED {damage}", err=True)
-        sys.exit(Exit.FAILED)
+    file = _newest(path, database) if path.is_dir() else path
+    with open_snapshot(file) as snapshot, progress_bar() as on_progress:
+        content = None
+        if not head_only:
+            content = snapshot.scan(lambda done, total: on_progress(file.name, done, total))
     if as_json:
         header = plain(snapshot.header) | {"fingerprint": f"{snapshot.header.fingerprint:032x}"}
         document = {

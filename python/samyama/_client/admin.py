@@ -14,9 +14,10 @@ from urllib.parse import quote
 import msgspec
 
 from samyama._base import codes
+from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._client.client import Client
 from samyama._client.login import PASSWORD_VARIABLE, Login
-from samyama._client.status import DEFAULT_DATABASE, SYSTEM_DATABASE, Fingerprints, NodeStatus
+from samyama._client.status import Fingerprints, NodeStatus
 from samyama.errors import (
     AuthError,
     Rejected,

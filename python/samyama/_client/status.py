@@ -6,20 +6,15 @@ from typing import Any
 
 import msgspec
 
+from samyama._base.database_names import SYSTEM_DATABASE
+
 __all__ = [
-    "DEFAULT_DATABASE",
-    "SYSTEM_DATABASE",
     "DatabaseStatus",
     "Fingerprints",
     "Follower",
     "ListedDatabase",
     "NodeStatus",
 ]
-
-#: The initial home database. It can be stopped or dropped like any other.
-DEFAULT_DATABASE = "neo4j"
-#: Stores users and the database catalog. Its Raft members are the cluster's members.
-SYSTEM_DATABASE = "system"
 
 
 class Follower(msgspec.Struct, frozen=True, kw_only=True):

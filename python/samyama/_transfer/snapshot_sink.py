@@ -9,12 +9,12 @@ from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
+from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._base.directory import check_new_path, create_private, staged_directory
 from samyama._client.base import BaseDatabase
 from samyama._client.client import Client
 from samyama._client.database import Database
 from samyama._client.session import Query
-from samyama._client.status import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._ops.cluster.seeding import Seed, Seeder, Unfinished, check_database_name
 from samyama._transfer.graph_source import COUNT_NODES, LATEST_TRANSACTION
 from samyama._transfer.pipeline import Progress, Source

@@ -13,8 +13,9 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._client.login import Login
-from samyama._client.status import DEFAULT_DATABASE, SYSTEM_DATABASE, DatabaseStatus, NodeStatus
+from samyama._client.status import DatabaseStatus, NodeStatus
 from samyama._ops.cluster.change import Members, add_member, remove_member
 from samyama.testing.guard import Guard
 from samyama.testing.links import Links

@@ -11,9 +11,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
 
+from samyama._base.database_names import DEFAULT_DATABASE
 from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
-from samyama._client.status import DEFAULT_DATABASE, NodeStatus
+from samyama._client.status import NodeStatus
 from samyama.errors import SamyamaError, Unreachable
 from samyama.testing.guard import Guard
 

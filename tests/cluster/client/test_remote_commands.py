@@ -26,7 +26,7 @@ from samyama._client.bolt import BoltBackend
 from samyama._client.login import Login
 from samyama._transfer.archive import Archiver, Policy, open_store
 from samyama.errors import AuthError, Unavailable
-from samyama.testing import Cluster, wait_until
+from samyama.testing import Cluster, Node, wait_until
 
 pytestmark = pytest.mark.cluster
 
@@ -37,33 +37,44 @@ class Case(NamedTuple):
     without_leader: int = 0
     #: For a command that reads a graph: matches its output if no relationship is missing.
     complete: str = ""
+    #: Matches the Cypher statement or HTTP request at which the leader is killed.
+    midway: str = r"\]->|leader /status"
 
 
 ALL_ROWS = r"(?s)(.*?edge-\d){3}"
 CASES = [
     Case("shell {uri} -c 'MATCH ()-[r]->() RETURN r'"),
-    Case("backup create {uri} --to {new}", complete="3 relationships"),
+    Case("backup create {uri} --to {new}", complete="3 relationships", midway="/backup/neo4j"),
     Case("backup create {uri} --logical --to {new}", complete="3 relationships"),
     Case("dump {uri}", complete=ALL_ROWS),
     Case("export {uri} --to {new}", complete="relationships: 3"),
     Case("changes {uri} --from snapshot --once", complete=ALL_ROWS),
-    Case("archive {uri} --to {new} --once"),
-    Case("history {uri}"),
+    Case(
+        "bench run 'RETURN 1' --address {follower.bolt} --connections 2 --warmup-s 0 --duration-s 0.1 --json",
+        midway="",
+    ),
+    Case("history {uri}", midway="history"),
     Case("migrate check {uri} --skip-roles"),
     Case("migrate copy {uri} --skip-roles --to {new}", complete="relationships: 3"),
     Case("migrate compare {uri} --to {uri} --database neo4j", complete="relationships: 3"),
-    Case("import --nodes {files}/nodes.csv --to {uri} --database imported", 3),
-    Case("restore {files}/backup --to {uri} --database neo4j --as restored", 3),
+    Case("import --nodes {files}/nodes.csv --to {uri} --database imported", 3, midway="/seed"),
+    Case(
+        "restore {files}/backup --to {uri} --database neo4j --as restored",
+        3,
+        midway="/backup/system",
+    ),
     Case("cluster status {http}", 1),
     Case("cluster members {http}"),
     Case("cluster wait --leader {http}"),
-    Case("cluster verify --timeout-s 0 {http}", 1),
+    Case("cluster verify --timeout-s 0 {http}", 1, midway="leader /fingerprints"),
     Case("cluster can-stop {follower.id} {http}", 1),
     Case("cluster rebuild neo4j {follower.id} {http}", 4),
     Case("cluster add {follower.http} {http}"),
     Case("cluster replace {follower.id} {leader.http} {http}", 3),
     Case("cluster remove 9 {http}", 4),
-    Case("cluster transfer-leader {follower.id} {http}"),
+    Case("cluster transfer-leader {follower.id} {http}", midway="/leadership"),
+    # Last, because its other threads would keep sending requests while it is suspended.
+    Case("archive {uri} --to {new} --once", midway="/backup/"),
 ]
 Run = Callable[..., Result]
 
@@ -96,17 +107,21 @@ def run(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ru
         monkeypatch.setattr(logging.getLogger(name), "handlers", [])
 
     def invoke(case: Case, user: str = "ada", password: str = PASSWORD) -> Result:
+        new = tmp_path / str(next(numbers))
         line = case.line.format(
             uri="neo4j://" + ",".join(node.bolt for node in nodes),
             http=" ".join(node.http for node in nodes),
             leader=nodes[0],
             follower=nodes[1],
             files=cluster.directory,
-            new=tmp_path / str(next(numbers)),
+            new=new,
         )
         login = {"SAMYAMA_USER": user, "SAMYAMA_PASSWORD": password}
         login |= {"NEO4J_USERNAME": user, "NEO4J_PASSWORD": password}
-        return CliRunner().invoke(main, shlex.split(line), env=login)
+        result = CliRunner().invoke(main, shlex.split(line), env=login)
+        assert PASSWORD not in result.output
+        assert result.exit_code == 0 or not new.exists(), (line, result.output)
+        return result
 
     return invoke
 
@@ -130,9 +145,53 @@ def test_a_wrong_password_is_sent_once(cluster: Cluster, run: Run, case: Case) -
     assert "password" in result.stderr
 
 
-def test_a_lost_leader(cluster: Cluster, run: Run) -> None:
-    cluster.leader().kill()
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case.line)
+def test_a_ca_without_tls_is_rejected(run: Run, case: Case) -> None:
+    option = "--source-ca" if case.line.startswith("migrate") else "--ca"
+    result = run(Case(f"{case.line} {option} {__file__}"))
+    assert (result.exit_code, f"{option} needs" in result.stderr) == (2, True), result.output
+
+
+def run_across_a_kill(leader: Node, run: Run) -> dict[Case, Result]:
+    """Suspend each command midway to start the next one, so that a single kill interrupts them all."""
+    pending = [case for case in CASES if case.midway]
+    results: dict[Case, Result] = {}
+    lock, send, request = threading.Lock(), BoltBackend.run, Admin._request
+
+    def start(case: Case) -> None:
+        results[case] = run(case)
+
+    def intercept(text: str) -> None:
+        with lock:
+            if not pending or not re.search(pending[0].midway, text):
+                return
+            del pending[0]
+        if pending:
+            start(pending[0])
+        else:
+            leader.kill()
+
+    def bolt(backend: BoltBackend, query: str, *rest: Any) -> Any:
+        reply = send(backend, query, *rest)
+        intercept(query)
+        return reply
+
+    def http(admin: Admin, method: str, path: str, *rest: Any) -> Any:
+        intercept(f"{admin.address} {path}".replace(leader.http, "leader"))
+        return request(admin, method, path, *rest)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(BoltBackend, "run", bolt)
+        patch.setattr(Admin, "_request", http)
+        start(pending[0])
+    assert not pending, results[pending[0]].output
+    return results
+
+
+def test_a_leader_lost_during_and_before_a_command(cluster: Cluster, run: Run) -> None:
     try:
+        for case, result in run_across_a_kill(cluster.leader(), run).items():
+            print("RES", case.line, result.exit_code, repr(result.stderr[-250:]))
         for case in CASES:
             result = run(case)
             assert result.exit_code == case.without_leader, (case.line, result.output)

@@ -13,7 +13,6 @@ from click.testing import CliRunner, Result
 
 import samyama
 from samyama._base.exit_codes import Exit
-from samyama._cli.log import command
 from samyama._cli.root import main
 from samyama._ops.inspect import (
     Entry,
@@ -97,7 +96,9 @@ def flip(file: Path, offset: int) -> None:
 def run(source: Path, *options: str) -> Result:
     before = {file: file.read_bytes() for file in source.rglob("*") if file.is_file()}
     target = source.with_name("salvaged")
-    result = CliRunner().invoke(command, ["salvage", str(source), "--to", str(target), *options])
+    result = CliRunner().invoke(
+        main, ["log", "salvage", str(source), "--to", str(target), *options]
+    )
     assert before == {file: file.read_bytes() for file in source.rglob("*") if file.is_file()}
     assert target.exists() == (result.exit_code == 0), result.output
     assert not [path for path in target.parent.glob("salvaged/**/*") if path.stat().st_mode & 0o077]
@@ -249,7 +250,7 @@ def test_a_lost_list_of_replicas_is_rejected_and_can_be_salvaged(source: Path) -
 def test_a_directory_that_is_intact_or_in_use_is_rejected(source: Path) -> None:
     assert "nothing is damaged" in run(source).output
     with samyama.open(source):
-        result = CliRunner().invoke(command, ["salvage", str(source), "--to", f"{source}-new"])
+        result = CliRunner().invoke(main, ["log", "salvage", str(source), "--to", f"{source}-new"])
     assert (result.exit_code, "a process uses" in result.output) == (Exit.REJECTED, True)
 
 

@@ -171,7 +171,9 @@ def test_a_created_cluster_starts_unmodified(
     tmp_path: Path, hosts: list[str], guard: Guard, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     directory = tmp_path / "people"
+    (unrelated := directory.with_suffix(".part")).mkdir()
     created = samyama_command("cluster", "create", str(directory), "--nodes", ",".join(hosts))
+    assert unrelated.exists()
     assert created.returncode == 0, created.stderr
     assert all(path.stat().st_mode & 0o077 == 0 for path in [directory, *directory.rglob("*")])
     again = samyama_command("cluster", "create", str(directory), "--nodes", ",".join(hosts))

@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from samyama._cli.terminal import Console
+from samyama.errors import CheckFailed
 
 __all__ = ["command"]
 
@@ -33,8 +34,7 @@ def command() -> None:
     try:
         run_demo(console)
     except (DemoFailed, StartFailed, Timeout, TimeoutError) as error:
-        console.print(f"[bold red]A check failed:[/bold red] {error}", highlight=False)
-        sys.exit(1)
+        raise CheckFailed(f"a check failed: {error}") from None
     program = sys.argv[0] if Path(sys.argv[0]).name == "samyama" else "samyama"
     console.print(
         f"For a graph of your own, run `{program} server`, and open http://localhost:7474 in a browser."

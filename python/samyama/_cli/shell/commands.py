@@ -13,6 +13,7 @@ from urllib.parse import urlencode
 
 from rich.table import Table
 
+from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._cli.shell.render import FORMATS
 from samyama._client.client import Client
 from samyama._client.convert.literals import display, quote_name
@@ -242,7 +243,10 @@ def _graph(shell: Shell, _: str) -> None:
     if not shell.last_read:
         raise CommandError("run a query first; :graph shows the last read-only one")
     place = urlencode({"query": shell.last_read, "database": shell.database_name()})
-    [http], server = _local_read(shell.connection, _CONSOLE, "system"), shell.connection._address
+    [http], server = (
+        _local_read(shell.connection, _CONSOLE, SYSTEM_DATABASE),
+        shell.connection._address,
+    )
     scheme = "http" if server.verify is None else "https"
     address = f"{scheme}://{server.reachable(http)}/console/#{place}"
     shell.print_line(address)

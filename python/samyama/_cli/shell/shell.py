@@ -14,6 +14,7 @@ from typing import IO, Any, Protocol, cast
 from rich.text import Text
 
 from samyama._base import codes
+from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.exit_codes import Exit
 from samyama._cli.failures import exit_code
 from samyama._cli.shell.commands import CommandError, ExitShell, run_command
@@ -266,7 +267,7 @@ class Shell:
         except SamyamaError as error:
             self.say(error.message, "yellow")
             if not isinstance(error, Unreachable) and error.code != codes.CREDENTIALS_EXPIRED:
-                self.database, self._session = "system", None
+                self.database, self._session = SYSTEM_DATABASE, None
                 self.say("SHOW DATABASES lists the databases, and :use DATABASE switches to one.")
 
     # ---------------------------------------------------------------------------------------------- completion

@@ -14,7 +14,6 @@ carries out their decisions.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from samyama._cypher import ast
 from samyama._cypher import plan as p
@@ -67,7 +66,7 @@ class Patterns:
         self.walked: list[Relationship] = []  # relationships that were used before this pattern
         self.rows = 1.0  # the estimated rows so far
         self.cuts: list[p.Expression] = []  # the equalities that join a cut pattern
-        self.mode: Any = "trail"  # what the paths may contain twice
+        self.mode: p.PathMode = "trail"  # what the paths may contain twice
         self.is_first = False  # no operator but Argument is below this pattern
 
     def plan(

@@ -67,8 +67,10 @@ def _procedure(one: Procedure) -> Row:
 
 def columns(shown: Shown, registry: Registry) -> list[str]:
     """Returns all columns of a SHOW command."""
-    if shown.source in ("functions", "procedures"):
-        return list(rows(shown.source, registry)[0])
+    if shown.source == "functions":
+        return list(_function(FUNCTIONS[0]))
+    if shown.source == "procedures":
+        return list(_procedure(next(iter(registry.all()))))
     declared = registry.internal[f"show.{shown.source}"].column_names
     return [column for column in declared if column not in shown.without]
 

@@ -1,6 +1,7 @@
 """Commands that the ``system`` leader issues automatically (``crates/session/src/controller.rs``)."""
 
-from samyama._engine.admin.cluster import DEFAULT_DATABASE, Cluster
+from samyama._base.database_names import DEFAULT_DATABASE
+from samyama._engine.admin.cluster import Cluster
 from samyama._engine.admin.roles import PUBLIC
 from samyama._engine.procedures import Context, Map, procedure
 

@@ -9,10 +9,6 @@ from samyama._engine.admin.command import nodes
 from samyama._engine.admin.placement import Demand, Placement, place
 from samyama._engine.procedures import Context
 
-SYSTEM = "system"
-#: Used when a client specifies no database. The engine knows this name too.
-DEFAULT_DATABASE = "neo4j"
-
 _SAVE = """
     MERGE (cluster:Cluster) SET cluster = $cluster
     FOREACH (one IN $changed | MERGE (database:Database {name: one.name}) SET database = one)"""

@@ -1,11 +1,11 @@
 """Database and alias commands. They only modify ``system``; members then converge on it."""
 
-import re
 from typing import Any, Literal
 from uuid import UUID
 
 from samyama._base import codes
-from samyama._engine.admin.cluster import DEFAULT_DATABASE, SYSTEM, Cluster, now_ms
+from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE, name_error
+from samyama._engine.admin.cluster import Cluster, now_ms
 from samyama._engine.admin.command import (
     Mode,
     Operation,
@@ -30,19 +30,12 @@ _COPY_DENIALS = """
 
 
 def _check_new_name(operation: Operation) -> None:
-    """Rejects the names that Neo4j rejects."""
-    if not 3 <= len(operation.name) <= 63:
-        raise operation.failed("A name must have from 3 to 63 characters.")
-    if not re.fullmatch("[a-z][a-z0-9.-]*", operation.name):
-        raise operation.failed(
-            "A name must consist of ASCII letters, numbers, dots and dashes, and begin with a letter."
-        )
-    if operation.name.startswith(SYSTEM):
-        raise operation.failed("Names that begin with `system` are reserved.")
+    if reason := name_error(operation.name):
+        raise operation.failed(reason)
 
 
 def _check_existing(operation: Operation, cluster: Cluster, *, is_composite: bool = False) -> None:
-    if operation.name == SYSTEM:
+    if operation.name == SYSTEM_DATABASE:
         raise operation.failed(
             "Every cluster has this database, which contains its users and databases."
         )
@@ -143,7 +136,7 @@ def define_database(
 ) -> int:
     name, cluster = name.lower(), Cluster(context)
     operation = Operation(verb_of(mode), "composite " * is_composite + "database", name)
-    exists = name in (*cluster.databases, SYSTEM)
+    exists = name in (*cluster.databases, SYSTEM_DATABASE)
     if is_skipped(mode, exists=exists):
         return 0
     if mode == "create" and exists:
@@ -197,7 +190,7 @@ def drop_database(
 ) -> int:
     name, cluster = name.lower(), Cluster(context)
     operation = Operation("delete", "composite " * is_composite + "database", name)
-    if if_exists and name not in (*cluster.databases, SYSTEM):
+    if if_exists and name not in (*cluster.databases, SYSTEM_DATABASE):
         return 0
     _check_existing(operation, cluster, is_composite=is_composite)
     if (aliases := cluster.aliases_for(name)) and not drops_aliases:
@@ -242,7 +235,7 @@ def define_alias(
         raise operation.failed("Database alias already exists.", ALIAS_EXISTS)
     if mode == "alter" and not before:
         raise operation.failed("Database alias does not exist.", NOT_FOUND)
-    if name in (*cluster.databases, SYSTEM):
+    if name in (*cluster.databases, SYSTEM_DATABASE):
         raise operation.failed("A database has this name.", DATABASE_EXISTS)
     _check_new_name(operation)
     target = before["database"] if target is None else target.lower()

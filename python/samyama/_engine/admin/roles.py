@@ -4,7 +4,8 @@ import re
 from itertools import product
 
 from samyama._base import codes
-from samyama._engine.admin.cluster import SYSTEM, Cluster
+from samyama._base.database_names import SYSTEM_DATABASE
+from samyama._engine.admin.cluster import Cluster
 from samyama._engine.admin.command import (
     INVALID,
     Mode,
@@ -160,13 +161,13 @@ def change_privileges(
 def _check_database(name: str, row: dict[str, str], change: str, cluster: Cluster) -> None:
     """Rejects a privilege that would have no effect on its database."""
     failed = f"Failed to {change} the privilege on '{name}'"
-    if name not in (*cluster.databases, SYSTEM):
+    if name not in (*cluster.databases, SYSTEM_DATABASE):
         raise StatusError(NOT_FOUND, f"{failed}: Database does not exist.")
     is_access, is_for_transactions = row["action"] in _WITH_ACCESS, row["segment"] == "USER"
     if cluster.is_composite(name) and not (is_access or is_for_transactions):
         why = "It is a composite database, which has no data. Name its constituents."
         raise StatusError(INVALID, f"{failed}: {why}")
-    if name == SYSTEM and is_access and change == "deny":
+    if name == SYSTEM_DATABASE and is_access and change == "deny":
         raise StatusError(INVALID, f"{failed}: Every user has access to it. Suspend the user.")
 
 

@@ -6,7 +6,8 @@ from datetime import UTC, datetime
 
 from msgspec import field
 
-from samyama._engine.admin.cluster import DEFAULT_DATABASE, SYSTEM, Cluster, DatabaseNode
+from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
+from samyama._engine.admin.cluster import Cluster, DatabaseNode
 from samyama._engine.admin.databases import ALIAS_PROPERTY
 from samyama._engine.procedures import Context, Map, Row, procedure
 
@@ -40,7 +41,7 @@ class DatabaseRow(Row, kw_only=True):
 
 
 def _accessible(context: Context) -> set[str]:
-    return {SYSTEM, *(row["name"] for row in context.call("engine.accessibleDatabases"))}
+    return {SYSTEM_DATABASE, *(row["name"] for row in context.call("engine.accessibleDatabases"))}
 
 
 def _time(ms: int) -> str | None:
@@ -75,7 +76,9 @@ def databases(context: Context, names: list[str], kinds: list[str]) -> Iterator[
     homes = (user["home"] for user in context.call("engine.currentUser"))
     home, default = map(cluster.resolve, (next(homes, None) or DEFAULT_DATABASE, DEFAULT_DATABASE))
     selected = [home] if "HOME" in kinds else [default] if "DEFAULT" in kinds else names
-    known = cluster.databases | {SYSTEM: DatabaseNode(SYSTEM, created_millis=0, changed_millis=0)}
+    known = cluster.databases | {
+        SYSTEM_DATABASE: DatabaseNode(SYSTEM_DATABASE, created_millis=0, changed_millis=0)
+    }
     accessible = _accessible(context)
     for name in sorted(
         accessible & known.keys() & {str(requested).lower() for requested in selected or known}
@@ -88,7 +91,11 @@ def databases(context: Context, names: list[str], kinds: list[str]) -> Iterator[
             status, message = _status(replica, is_stopped=db.stopped, has_leader=has_leader)
             yield DatabaseRow(
                 name=name,
-                type=SYSTEM if name == SYSTEM else "standard" if db.group else "composite",
+                type=SYSTEM_DATABASE
+                if name == SYSTEM_DATABASE
+                else "standard"
+                if db.group
+                else "composite",
                 aliases=cluster.aliases_for(name),
                 access="read-only" if db.read_only else "read-write",
                 address=replica.get("bolt"),
@@ -158,7 +165,7 @@ class ServerRow(Row):
 @procedure("show.servers", is_internal=True)
 def servers(context: Context, names: list[str], kinds: list[str]) -> Iterator[ServerRow]:
     replicas, accessible = context.call("engine.replicas"), _accessible(context)
-    for member in (replica for replica in replicas if replica["database"] == SYSTEM):
+    for member in (replica for replica in replicas if replica["database"] == SYSTEM_DATABASE):
         id = member["id"]
         hosting = sorted(
             accessible & {replica["database"] for replica in replicas if replica["id"] == id}

@@ -21,6 +21,10 @@ def _as_list(nodes: int | list[int]) -> list[int]:
     return nodes if isinstance(nodes, list) else [nodes]
 
 
+def _source(graph: Subgraph, node: int) -> int:
+    return graph.find([node], "sourceNode")[0]
+
+
 class SingleSource(Weighted, kw_only=True):
     """Dijkstra: the cheapest path from one node to each node that it reaches."""
 
@@ -32,9 +36,6 @@ class SingleSource(Weighted, kw_only=True):
 
     source_node: NodeId
 
-    def source(self, graph: Subgraph) -> int:
-        return graph.find([self.source_node], "sourceNode")[0]
-
     def search(
         self,
         graph: Subgraph,
@@ -43,7 +44,7 @@ class SingleSource(Weighted, kw_only=True):
     ) -> Outcome:
         operation = ops.Dijkstra(
             graph=self.topology(graph),
-            source=self.source(graph),
+            source=_source(graph, self.source_node),
             targets=targets,
             coordinates=coordinates,
         )
@@ -110,7 +111,10 @@ class Yens(SingleSource, kw_only=True):
     def run(self, graph: Subgraph) -> Outcome:
         (target,) = graph.find([self.target_node], "targetNode")
         operation = ops.Yen(
-            graph=self.topology(graph), source=self.source(graph), target=target, k=self.k
+            graph=self.topology(graph),
+            source=_source(graph, self.source_node),
+            target=target,
+            k=self.k,
         )
         return Outcome(PathResult(graph, self.compute(graph, operation)))
 
@@ -129,7 +133,7 @@ class Bfs(Algorithm, kw_only=True):
     def run(self, graph: Subgraph) -> Outcome:
         operation = ops.Traverse(
             graph=self.topology(graph),
-            source=graph.find([self.source_node], "sourceNode")[0],
+            source=_source(graph, self.source_node),
             targets=graph.find(_as_list(self.target_nodes), "targetNodes"),
             depth_max=None if self.max_depth < 0 else self.max_depth,
             is_depth_first=isinstance(self, Dfs),

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import base64
 import secrets
-import shutil
 import tomllib
 from collections.abc import Sequence
 from pathlib import Path
@@ -20,7 +19,7 @@ from typing import Any
 
 import msgspec
 
-from samyama._base.directory import create_private
+from samyama._base.directory import create_private, staged_directory
 from samyama._core import make_authority, make_certificate
 from samyama._engine.config.contradictions import contradictions
 from samyama._engine.config.schema import Settings
@@ -62,17 +61,11 @@ def create_cluster(directory: Path, hosts: Sequence[str], days: int) -> list[Pat
             f"node-{id}/{CA_CERTIFICATE}": ca[0],
             f"node-{id}/{SECRET}": secret,
         }
-    # Publish atomically, by renaming.
-    temporary = directory.with_name(directory.name + ".part")
-    shutil.rmtree(temporary, ignore_errors=True)
-    try:
-        temporary.mkdir(0o700, parents=True)
+    directory.parent.mkdir(parents=True, exist_ok=True)
+    with staged_directory(directory) as temporary:
         for name, text in files.items():
             (temporary / name).parent.mkdir(0o700, exist_ok=True)
             _write(temporary / name, text)
-        temporary.rename(directory)
-    finally:
-        shutil.rmtree(temporary, ignore_errors=True)
     return [directory / f"node-{id}" for id in range(1, len(hosts) + 1)]
 
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from samyama._client.status import SYSTEM_DATABASE, DatabaseStatus, Follower, ListedDatabase
+from samyama._base.database_names import SYSTEM_DATABASE
+from samyama._client.status import DatabaseStatus, Follower, ListedDatabase
 from samyama._ops.cluster.survey import Survey
 
 __all__ = [

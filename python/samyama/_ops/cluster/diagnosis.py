@@ -8,7 +8,8 @@ from typing import Literal
 
 import msgspec
 
-from samyama._client.status import SYSTEM_DATABASE, Follower
+from samyama._base.database_names import SYSTEM_DATABASE
+from samyama._client.status import Follower
 from samyama._ops.cluster.databases import (
     SILENCE_MS_MAX,
     DatabaseSurvey,

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Protocol
 
+from samyama._base.database_names import name_error
 from samyama._client.admin import Member, list_members
 from samyama._client.client import Client
 from samyama._client.retry import Poll
@@ -34,11 +34,8 @@ class Seed(Protocol):
 
 def check_database_name(name: str) -> None:
     """Reject an invalid lowercase name before time is spent on uploading a seed."""
-    if not re.fullmatch(r"(?!system)[a-z][a-z0-9.-]{2,62}", name):
-        raise Rejected(
-            "a database's name has 3 to 63 letters, digits, dots and dashes,"
-            " and begins with a letter but not with `system`"
-        )
+    if reason := name_error(name):
+        raise Rejected(f"invalid database name `{name}`. {reason}")
 
 
 class Seeder:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from samyama.errors import CheckFailed
+
 __all__ = ["Damage"]
 
 
-class Damage(Exception):
+class Damage(CheckFailed):
     """A file does not conform to its format.
 
     Attributes: file, offset (bytes from the start of the file), what (a description).

@@ -9,6 +9,6 @@ only be salvaged as a standalone node.
 - ``directory``: decides what each database keeps, and reports what it loses.
 """
 
-from samyama._ops.salvage.directory import Refused, Salvage, SalvagedDatabase, salvage
+from samyama._ops.salvage.directory import Salvage, SalvagedDatabase, salvage
 
-__all__ = ["Refused", "Salvage", "SalvagedDatabase", "salvage"]
+__all__ = ["Salvage", "SalvagedDatabase", "salvage"]

@@ -38,12 +38,9 @@ from samyama._ops.inspect.identity import read_replicas
 from samyama._ops.inspect.log import segment_files
 from samyama._ops.inspect.records import SYSTEM
 from samyama._ops.salvage.scan import GroupRecords, scan_log
+from samyama.errors import Rejected
 
-__all__ = ["Refused", "Salvage", "SalvagedDatabase", "salvage"]
-
-
-class Refused(Exception):
-    """The directory is not salvaged, and nothing was written. The message says what to do."""
+__all__ = ["Salvage", "SalvagedDatabase", "salvage"]
 
 
 class SalvagedDatabase(msgspec.Struct, frozen=True, kw_only=True):
@@ -117,7 +114,7 @@ def salvage(
         progress: Called with the name of what is being read, how much of it was read, and the total.
 
     Raises:
-        Refused: see its message.
+        Rejected: see its message.
         Damage: the identity is damaged, or the entries that were saved do not fit the snapshot.
         OSError: a file cannot be read or written.
     """
@@ -141,15 +138,15 @@ def salvage(
         knows_others = any(member.id != identity.node for member in _members(kept))
         is_member = knows_others or not identity.initial_member or (source / "PEERS").exists()
         if is_member and not standalone:
-            raise Refused(
+            raise Rejected(
                 f"{source} belongs to a member of a cluster. It has forgotten entries and votes, so it can never be"
                 " a member again. If other members have the data, use `samyama cluster replace`. If not,"
                 " --standalone makes a new cluster of one node from this directory, from which you can take backups"
             )
         if not damages and not is_member:
-            raise Refused(f"{source}: nothing is damaged that a node needs; start the node on it")
+            raise Rejected(f"{source}: nothing is damaged that a node needs; start the node on it")
         if all(recovered.last is None for recovered in kept.values()):
-            raise Refused(f"{source}: nothing is left of any database; restore a backup")
+            raise Rejected(f"{source}: nothing is left of any database; restore a backup")
         databases, last_group = _repair(kept, source, identity.node, is_member)
         if is_member:
             identity = Identity(secrets.token_bytes(16), identity.node, identity.incarnation, True)
@@ -161,14 +158,14 @@ def salvage(
 
 def _check(source: Path, target: Path) -> None:
     if not (source / "log").is_dir() or not segment_files(source / "log"):
-        raise Refused(f"{source}: this is not a data directory with a log in segment files")
+        raise Rejected(f"{source}: this is not a data directory with a log in segment files")
     if target.exists() or target.resolve().is_relative_to(source.resolve()):
-        raise Refused(f"{target}: give a directory that does not exist, outside of {source}")
+        raise Rejected(f"{target}: give a directory that does not exist, outside of {source}")
 
 
 @contextmanager
 def _not_in_use(source: Path) -> Iterator[None]:
-    """Keep nodes from starting on the directory. Raises: Refused."""
+    """Keep nodes from starting on the directory. Raises: Rejected."""
     if not (source / "LOCK").exists():
         yield
         return
@@ -176,7 +173,7 @@ def _not_in_use(source: Path) -> Iterator[None]:
         try:
             fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise Refused(f"{source}: a process uses this directory; stop it first") from None
+            raise Rejected(f"{source}: a process uses this directory; stop it first") from None
         yield
 
 

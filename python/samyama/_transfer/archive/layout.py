@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from samyama._client.status import SYSTEM_DATABASE
+from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._transfer.archive.store import MARKER, Store
 from samyama._transfer.backup.cluster.directory import open_sealed, sealed
 from samyama._transfer.errors import BackupDamaged

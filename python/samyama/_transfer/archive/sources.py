@@ -57,7 +57,7 @@ _DECODER = msgspec.json.Decoder(_Response)
 
 
 def ask(member: Member, archived: dict[Database, int]) -> Report:
-    """Tell a member the last archived transaction of each database. Raises: Refused, Unavailable, Unreachable."""
+    """Tell a member the last archived transaction of each database. Raises: Rejected, Unavailable, Unreachable."""
     positions = {str(database): number for database, number in archived.items()}
     try:
         response = _DECODER.decode(member.admin.report_archived(positions, REPORT_TIMEOUT_S))
@@ -71,7 +71,7 @@ def ask(member: Member, archived: dict[Database, int]) -> Report:
 
 
 def fetch_run(database: Database, after: int, sources: list[Source]) -> tuple[HistoryRun, bytes]:
-    """Return some of the next transactions, from the first source that sends them. Raises: Unavailable, Refused."""
+    """Return some of the next transactions, from the first source that sends them. Raises: Unavailable, Rejected."""
     problems = []
     for member in (source.member for source in sources):
         try:

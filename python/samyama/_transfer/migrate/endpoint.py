@@ -8,6 +8,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from typing import IO, Any
 
+from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._client.base import BaseDatabase
 from samyama._client.session import AccessMode, Session
 from samyama._transfer.encoder import EncodedSeed, InconsistentIds
@@ -17,9 +18,8 @@ from samyama._transfer.pipeline import Progress, Row
 from samyama._transfer.visibility import PartialView, is_samyama, privileges_cover_graph
 from samyama.errors import AuthError, SamyamaError
 
-__all__ = ["SOURCE", "SYSTEM", "TARGET", "Endpoint"]
+__all__ = ["SOURCE", "TARGET", "Endpoint"]
 
-SYSTEM = "system"
 #: The titles of the two sides.
 SOURCE, TARGET = "the source", "the target"
 #: Overrides Neo4j's ``db.transaction.timeout``, because one query reads all relationships.
@@ -43,7 +43,7 @@ class Endpoint:
     def _session(self, mode: AccessMode, *, in_system: bool = False) -> Iterator[Session]:
         try:
             with self._server.session(
-                database=SYSTEM if in_system else self._database,
+                database=SYSTEM_DATABASE if in_system else self._database,
                 default_access_mode=mode,
                 fetch_size=BATCH_ROWS_FIRST,
             ) as session:
@@ -104,7 +104,7 @@ class Endpoint:
     def require_complete_view(self) -> str:
         """Return the name of the database. Raises: PartialView. CannotMigrate: it is ``system``."""
         name = self.name()
-        if name == SYSTEM:
+        if name == SYSTEM_DATABASE:
             raise CannotMigrate("`system` has no graph; choose a database with --source-database")
         if not privileges_cover_graph(self.read_system, name):
             raise PartialView.of(self.title)

@@ -10,9 +10,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from samyama._base import codes
+from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.escaping import quoted_name
 from samyama._client.database import Database
-from samyama._transfer.migrate.endpoint import SYSTEM, Endpoint
+from samyama._transfer.migrate.endpoint import Endpoint
 from samyama._transfer.migrate.findings import Finding, note, problem
 from samyama._transfer.migrate.privileges import read_roles
 from samyama._transfer.migrate.roles import RolePlan, plan_roles, read_scope
@@ -71,7 +72,7 @@ def make_plan(
             trial.write([f"CREATE DATABASE {quoted_name(database)} IF NOT EXISTS"], in_system=True)
             findings += filter(None, (_try_role(roles, role, trial) for role in roles.roles))
     listed = source.read_system("SHOW DATABASES")
-    if others := sorted({row["name"] for row in listed} - {name, SYSTEM}):
+    if others := sorted({row["name"] for row in listed} - {name, SYSTEM_DATABASE}):
         findings.append(note("other databases", f"not copied: {', '.join(others)}"))
     if aliases := sorted(
         {alias for row in listed if row["name"] == name for alias in row["aliases"]}

@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
+from samyama._base.database_names import DEFAULT_DATABASE
 from samyama._base.escaping import quoted_name
 from samyama._engine.admin.bootstrap import BUILT_IN_ROLES
-from samyama._engine.admin.cluster import DEFAULT_DATABASE
 from samyama._engine.admin.roles import PUBLIC
 from samyama._transfer.migrate.endpoint import Endpoint
 from samyama._transfer.migrate.findings import Finding, note, problem

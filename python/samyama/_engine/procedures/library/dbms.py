@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
+from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._engine.procedures import Context, Map, Row, procedure
 
 _CLIENT_SETTINGS = {
@@ -10,7 +11,7 @@ _CLIENT_SETTINGS = {
     "browser.retain_connection_credentials": "true",
     "browser.credential_timeout": "0",
     "browser.remote_content_hostname_whitelist": "",
-    "dbms.default_database": "neo4j",
+    "dbms.default_database": DEFAULT_DATABASE,
     "client.allow_telemetry": "false",
 }
 
@@ -47,7 +48,7 @@ class Installation(Row):
 def info(context: Context) -> Iterator[Installation]:
     """Information about this installation."""
     for database in context.call("db.info"):
-        yield Installation(database["id"], "system", database["creationDate"])
+        yield Installation(database["id"], SYSTEM_DATABASE, database["creationDate"])
 
 
 class ListedConnection(Row):

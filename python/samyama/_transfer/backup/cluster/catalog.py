@@ -8,7 +8,8 @@ from typing import Any
 
 import msgspec
 
-from samyama._engine.admin.cluster import DEFAULT_DATABASE, DatabaseNode
+from samyama._base.database_names import DEFAULT_DATABASE
+from samyama._engine.admin.cluster import DatabaseNode
 from samyama._transfer.backup.cluster.graphs import load_graph
 
 __all__ = ["Catalog"]

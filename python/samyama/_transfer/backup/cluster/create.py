@@ -8,10 +8,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from samyama import __version__
+from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.directory import staged_directory
 from samyama._client.admin import DatabaseGone, list_members
 from samyama._client.client import Client
-from samyama._client.status import SYSTEM_DATABASE
 from samyama._engine.admin.cluster import DatabaseNode
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest

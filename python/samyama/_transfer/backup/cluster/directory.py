@@ -7,14 +7,15 @@ import os
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import cached_property
 from pathlib import Path
 from typing import Annotated, TypeVar
 
 import msgspec
 
+from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.directory import create_private, sync_directory
 from samyama._client.admin import PIECE_BYTES
-from samyama._client.status import SYSTEM_DATABASE
 from samyama._ops.inspect import Damage
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.backup.cluster.catalog import Catalog
@@ -171,8 +172,9 @@ class BackupDirectory:
             raise BackupDamaged(f"{path} does not match {MANIFEST}")
         return GraphSeed(path, found.fingerprint, found.size_bytes)
 
+    @cached_property
     def catalog(self) -> Catalog:
-        """Read the copy of ``system``. Raises: BackupDamaged."""
+        """The copy of ``system``. Raises: BackupDamaged."""
         path = self.seed(SYSTEM_DATABASE).path
         try:
             catalog = Catalog.read(path)
@@ -189,7 +191,7 @@ class BackupDirectory:
             progress(f"loading {name}")
             try:
                 if name == SYSTEM_DATABASE:
-                    self.catalog()
+                    _ = self.catalog
                 else:
                     load_graph(self.seed(name).path)
             except BackupDamaged as damage:

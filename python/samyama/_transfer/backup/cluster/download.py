@@ -7,10 +7,10 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
+from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.directory import create_private
 from samyama._client.admin import Member, ReplicaStream
 from samyama._client.retry import RetryPolicy
-from samyama._client.status import SYSTEM_DATABASE
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.graphs import check_checksums, replay_in_place
 from samyama._transfer.pipeline import Progress

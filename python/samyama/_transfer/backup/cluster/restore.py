@@ -10,9 +10,9 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
+from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._client.client import Client
 from samyama._client.session import Transaction
-from samyama._client.status import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._engine.admin.cluster import DatabaseNode
 from samyama._engine.admin.placement import place
 from samyama._ops.cluster.seeding import Seed, Seeder, Unfinished, check_database_name
@@ -53,7 +53,7 @@ class Restore:
         self._backup, self._client, self._progress = backup, client, progress
         self._timeout_s = timeout_s
         self._run_system = partial(client.execute_query, database_=SYSTEM_DATABASE)
-        self._saved = backup.catalog()
+        self._saved = backup.catalog
         self._seeder = Seeder(client, timeout_s)
         self._has_changed = False
         #: Warnings about differences from the backup.
