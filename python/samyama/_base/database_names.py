@@ -17,9 +17,7 @@ def name_error(name: str) -> str | None:
     if not 3 <= len(name) <= 63:
         return "A name must have from 3 to 63 characters."
     if not re.fullmatch("[a-z][a-z0-9.-]*", name):
-        return (
-            "A name consists of ascii letters, numbers, dots and dashes, and begins with a letter."
-        )
+        return "A name must consist of ASCII letters, numbers, dots and dashes, and begin with a letter."
     if name.startswith(SYSTEM_DATABASE):
         return "Names that begin with `system` are reserved."
     return None

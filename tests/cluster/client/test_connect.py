@@ -19,7 +19,7 @@ from tests.cluster.security.tenants import PASSWORD, secured
 
 import samyama
 from samyama._client import connection
-from samyama.errors import AuthError, OutcomeUnknown, Unreachable
+from samyama.errors import AuthError, OutcomeUnknown, QueryError, TransientError, Unreachable
 from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster
@@ -222,9 +222,9 @@ def test_use_is_routed_to_a_member_that_hosts_the_database(cluster: Cluster) -> 
         for first, second in [(create, "CREATE ()"), ("CREATE ()", create)]:
             transaction = session.begin_transaction()
             transaction.run(first)
-            with pytest.raises(samyama.QueryError, match="more than one database"):
+            with pytest.raises(QueryError, match="more than one database"):
                 transaction.run(second)
-        with pytest.raises(samyama.QueryError, match="Multiple graphs"):
+        with pytest.raises(QueryError, match="Multiple graphs"):
             session.run(f"{create} RETURN 1 AS x UNION CREATE () RETURN 1 AS x")
         counts = [
             session.run(f"{use} MATCH (n) RETURN count(n)").value() for use in ("USE two", "")
@@ -235,7 +235,7 @@ def test_use_is_routed_to_a_member_that_hosts_the_database(cluster: Cluster) -> 
 def test_a_lagging_member_never_hides_the_clients_own_writes() -> None:
     read = samyama.Query("MATCH (n) RETURN count(n)", {"samyama.read": "bookmark"})
     with Cluster(3, settings={"reads": {"timeout_ms": 1_000}}) as cluster:
-        cluster.wait_equal()
+        cluster.wait_converged()
         (lagging := cluster.followers()[0]).stop()
         uri = "neo4j://" + ",".join(node.bolt for node in cluster)
         with samyama.connect(uri) as auto_commit, samyama.connect(uri) as explicit:
@@ -248,7 +248,7 @@ def test_a_lagging_member_never_hides_the_clients_own_writes() -> None:
             for db in (auto_commit, explicit):
 
                 def waits_for_bookmark(db: samyama.Client = db) -> bool:
-                    with pytest.raises(samyama.TransientError) as error:
+                    with pytest.raises(TransientError) as error:
                         db.execute(read)
                     return error.value.code.endswith("BookmarkTimeout")
 

@@ -39,29 +39,43 @@ class Case(NamedTuple):
     complete: str = ""
     #: Matches the Cypher statement or HTTP request at which the leader is killed.
     midway: str = r"\]->|leader /status"
+    #: Other exit codes that are valid then. A read snapshot does not survive its server.
+    interrupted: tuple[int, ...] = ()
 
 
 ALL_ROWS = r"(?s)(.*?edge-\d){3}"
 CASES = [
-    Case("shell {uri} -c 'MATCH ()-[r]->() RETURN r'"),
+    Case("shell {uri} -c 'MATCH ()-[r]->() RETURN r'", interrupted=(5,)),
     Case("backup create {uri} --to {new}", complete="3 relationships", midway="/backup/neo4j"),
-    Case("backup create {uri} --logical --to {new}", complete="3 relationships"),
-    Case("dump {uri}", complete=ALL_ROWS),
-    Case("export {uri} --to {new}", complete="relationships: 3"),
+    Case("backup create {uri} --logical --to {new}", complete="3 relationships", interrupted=(3,)),
+    Case("dump {uri}", complete=ALL_ROWS, interrupted=(3,)),
+    Case("export {uri} --to {new}", complete="relationships: 3", interrupted=(3,)),
     Case("changes {uri} --from snapshot --once", complete=ALL_ROWS),
     Case(
         "bench run 'RETURN 1' --address {follower.bolt} --connections 2 --warmup-s 0 --duration-s 0.1 --json",
         midway="",
     ),
     Case("history {uri}", midway="history"),
-    Case("migrate check {uri} --skip-roles"),
-    Case("migrate copy {uri} --skip-roles --to {new}", complete="relationships: 3"),
-    Case("migrate compare {uri} --to {uri} --database neo4j", complete="relationships: 3"),
-    Case("import --nodes {files}/nodes.csv --to {uri} --database imported", 3, midway="/seed"),
+    Case("migrate check {uri} --skip-roles", interrupted=(3,)),
     Case(
-        "restore {files}/backup --to {uri} --database neo4j --as restored",
+        "migrate copy {uri} --skip-roles --to {new}", complete="relationships: 3", interrupted=(3,)
+    ),
+    Case(
+        "migrate compare {uri} --to {uri} --database neo4j",
+        complete="relationships: 3",
+        interrupted=(3,),
+    ),
+    Case(
+        "import --nodes {files}/nodes.csv --to {uri} --database imported --timeout-s 2",
+        3,
+        midway="/seed",
+        interrupted=(1, 5),
+    ),
+    Case(
+        "restore {files}/backup --to {uri} --database neo4j --as restored --timeout-s 2",
         3,
         midway="/backup/system",
+        interrupted=(4, 5),
     ),
     Case("cluster status {http}", 1),
     Case("cluster members {http}"),
@@ -72,7 +86,7 @@ CASES = [
     Case("cluster add {follower.http} {http}"),
     Case("cluster replace {follower.id} {leader.http} {http}", 3),
     Case("cluster remove 9 {http}", 4),
-    Case("cluster transfer-leader {follower.id} {http}", midway="/leadership"),
+    Case("cluster transfer-leader {follower.id} {http}", midway="/leadership", interrupted=(3,)),
     # Last, because its other threads would keep sending requests while it is suspended.
     Case("archive {uri} --to {new} --once", midway="/backup/"),
 ]
@@ -191,7 +205,17 @@ def run_across_a_kill(leader: Node, run: Run) -> dict[Case, Result]:
 def test_a_leader_lost_during_and_before_a_command(cluster: Cluster, run: Run) -> None:
     try:
         for case, result in run_across_a_kill(cluster.leader(), run).items():
-            print("RES", case.line, result.exit_code, repr(result.stderr[-250:]))
+            assert result.exit_code in (case.without_leader, *case.interrupted), (
+                case.line,
+                result.output,
+            )
+            assert result.exit_code or re.search(case.complete, result.stdout), (
+                case.line,
+                result.output,
+            )
+        # `cluster add` would wait for their missing replicas.
+        for name in ("imported", "restored"):
+            administer(cluster.leader(), f"DROP DATABASE {name} IF EXISTS")
         for case in CASES:
             result = run(case)
             assert result.exit_code == case.without_leader, (case.line, result.output)

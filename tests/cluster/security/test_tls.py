@@ -79,6 +79,9 @@ def test_our_own_commands_support_tls(
             done = samyama_command("shell", uri, *query)
             assert done.returncode == 3
             assert message in done.stderr
+        load = ("RETURN 1", "--connections=1", "--warmup-s=0", "--duration-s=0.1")
+        bench = samyama_command("bench", "run", *load, *trusting, f"--address=bolt+s://{node.bolt}")
+        assert bench.returncode == 0, bench.stderr
         status = samyama_command("cluster", "status", *trusting, f"https://{node.http}")
         assert status.returncode == 0, status.stdout + status.stderr
         outsider = samyama_command("cluster", "status", f"https://{node.http}")

@@ -14,6 +14,7 @@ carries out their decisions.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import cast
 
 from samyama._cypher import ast
 from samyama._cypher import plan as p
@@ -84,7 +85,7 @@ class Patterns:
         assert len(paths) == 1 or not any(path.selector for path in paths), (
             "a path with a selector is the only pattern"
         )
-        self.mode = paths[0].mode
+        self.mode = cast(p.PathMode, paths[0].mode)
         if paths[0].selector and paths[0].relationships:
             return plan_selected(self, source, outer, paths[0], where)
         names, graph = dict(outer), QueryGraph()
