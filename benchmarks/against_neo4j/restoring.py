@@ -25,7 +25,8 @@ def _timed_s(*arguments: object) -> float:
 
 def _restore_s(backup: Path, nodes: int, relationships: int) -> float:
     with Cluster(nodes, directory=backup.with_suffix(".restored")) as cluster:
-        elapsed_s = _timed_s("restore", backup, "--to", cluster.uri)
+        database = ["--database", "social"] if backup.is_file() else []
+        elapsed_s = _timed_s("restore", backup, "--to", cluster.uri, *database)
         copies = [copy for node in cluster for copy in node.status().databases]
         assert max(copy.relationships for copy in copies) == relationships, copies
         return elapsed_s

@@ -224,7 +224,7 @@ def restore(
     """Restore from a backup or archive.
 
     Never overwrites data. A full restore needs a new cluster, of any size; --database adds one database to a
-    cluster in use. Both resume when run again. A logical backup creates a new database atomically, or fills
+    cluster in use. Both resume when run again. A logical backup atomically creates a database, or fills
     an empty one. Exits with 1 if the backup is corrupt, and with 5 if the restore is incomplete.
 
     \b

@@ -23,8 +23,9 @@ from samyama._cli.connection import (
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
 from samyama._cli.transfer import interruptible, open_graph, snapshot_sink, writing_to
+from samyama._client.retry import DEFAULT_RETRY
 from samyama._transfer.backup.logical import BackupSink, BackupSource, Header, JsonLinesSink
-from samyama._transfer.cypher_sink import ScriptSink, SessionSink
+from samyama._transfer.cypher_sink import BatchSink, CypherSink, ScriptSink, TransactionSink
 from samyama._transfer.pipeline import Counts
 from samyama._transfer.snapshot_sink import NewDatabase, SnapshotSink
 from samyama._transfer.visibility import is_samyama
@@ -75,15 +76,15 @@ def restore_file(file: Path, target: str, database: str | None, timeout_s: float
     echo(f"{target}: {_describe(source.counts)}")
 
 
-def _restore_sink(
-    target: str, database: str | None, timeout_s: float
-) -> SnapshotSink | SessionSink:
-    """Create the database if possible, which is atomic. One that exists can only be filled with Cypher."""
+def _restore_sink(target: str, database: str | None, timeout_s: float) -> SnapshotSink | CypherSink:
+    """Create the database if possible, which is faster. One that exists can only be filled with Cypher."""
     if "://" not in target:
         return snapshot_sink(target, database, timeout_s)
     client = connect(target, timeout_s)
+    session = client.session(database=database)
     try:
-        sink = SessionSink(client.session(database=database))
+        kind = TransactionSink if DEFAULT_RETRY.call(lambda: is_samyama(session)) else BatchSink
+        sink = kind(session)
     except ClientError as error:
         is_missing = error.code == codes.DATABASE_NOT_FOUND
         if database and is_missing and is_samyama(client.session(database=SYSTEM_DATABASE)):

@@ -121,7 +121,7 @@ def copy_command(
     """Copy a graph, its schema and roles, and verify the copy.
 
     The Neo4j at URI is only read; stop its writers first. Exits with 1, creating nothing, if there are
-    problems or the source changes, and with 5 if cleanup is needed.
+    problems or the source changes, and with 5 if the new database may still be read-only.
 
     \b
     Example: samyama migrate copy neo4j://old.example.org --source-user neo4j --to data

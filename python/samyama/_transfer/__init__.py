@@ -8,7 +8,7 @@ A transfer is ``sink.write(source, progress)``; :mod:`pipeline` defines the inte
 | ``dump`` | ``GraphSource`` | ``ScriptSink``, ``JsonLinesSink`` |
 | ``export`` | ``GraphSource`` | ``ParquetSink`` |
 | ``import`` | ``FileSource``, ``ParquetSource`` | ``SnapshotSink`` |
-| ``restore`` | ``BackupSource`` | ``SnapshotSink``, or ``SessionSink`` for an existing database |
+| ``restore`` | ``BackupSource`` | ``SnapshotSink``, ``TransactionSink`` (existing database), ``BatchSink`` (Neo4j) |
 | ``migrate`` | ``GraphSource`` | ``SnapshotSink`` |
 
 The change feed also reads its initial snapshot from a ``GraphSource``. Physical backups (:mod:`backup.cluster`) and

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from typing import Any
+from contextlib import suppress
+from typing import Any, TypeVar
 
+from samyama._base import codes
 from samyama._client.convert.literals import literal
 from samyama._client.retry import DEFAULT_RETRY
 from samyama._client.session import Session, Transaction
@@ -17,9 +19,11 @@ from samyama._transfer.pipeline import Progress, Row, RowSource
 from samyama._transfer.schema import show_schema
 from samyama._transfer.selection import name_pattern
 from samyama._transfer.visibility import is_samyama, privileges_cover_graph, sees_everything
-from samyama.errors import OutcomeUnknown, Rejected, SamyamaError
+from samyama.errors import ClientError, OutcomeUnknown, Rejected, SamyamaError, TransientError
 
-__all__ = ["CypherSink", "NotEmpty", "ScriptSink", "SessionSink", "require_empty"]
+__all__ = ["BatchSink", "CypherSink", "NotEmpty", "ScriptSink", "TransactionSink", "require_empty"]
+
+T = TypeVar("T")
 
 SCRIPT_ROWS_MAX = 500
 #: A script tags its nodes with this label and key, so that relationships can find them.
@@ -114,11 +118,8 @@ class ScriptSink(CypherSink):
             self._execute(f"UNWIND [\n{items}\n] AS row\n{clauses}")
 
 
-class SessionSink(CypherSink):
-    """An existing, empty database. Each batch is a separate transaction, and is retried after a transient error.
-
-    Raises: NotEmpty. Unfinished: the load failed after something may have been committed.
-    """
+class _SessionSink(CypherSink):
+    """An existing, empty database. Raises: NotEmpty."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
@@ -126,21 +127,9 @@ class SessionSink(CypherSink):
         DEFAULT_RETRY.call(lambda: require_empty(session))
         #: Maps the source's node ids to the target's.
         self._ids: dict[int, int] = {}
-        self._has_schema = False
 
-    def write(self, source: RowSource, progress: Progress) -> None:
-        try:
-            super().write(source, progress)
-            self._session.execute_write(self._check_database)
-        except (SamyamaError, ValueError, TypeError, OSError, KeyboardInterrupt) as error:
-            if (
-                self._ids
-                or self._has_schema
-                or isinstance(error, OutcomeUnknown | KeyboardInterrupt)
-            ):
-                advice = "The restore is incomplete. Empty the database before you retry."
-                raise Unfinished(f"{str(error) or 'interrupted'}\n{advice}") from None
-            raise
+    @abstractmethod
+    def _transact(self, work: Callable[[Transaction], T]) -> T: ...
 
     def _check_database(self, runner: Session | Transaction) -> None:
         """Each transaction resolves the database by name, which an administrator can reassign."""
@@ -148,18 +137,12 @@ class SessionSink(CypherSink):
             raise Rejected("the database was replaced during the restore")
 
     def _execute(self, statement: str) -> None:
-        def attempt() -> None:
-            self._check_database(self._session)
-            self._session.run(statement).consume()
-
-        DEFAULT_RETRY.call(attempt)
-        self._has_schema = True
+        self._transact(lambda transaction: transaction.run(statement).consume())
 
     def _create_nodes(self, inserts: _Inserts) -> None:
         def work(transaction: Transaction) -> dict[int, int]:
-            self._check_database(transaction)
             if not self._ids:
-                # Transactions are serializable, so only one of two concurrent restores commits its first batch.
+                # Transactions are serializable, so only one of two concurrent restores commits any nodes.
                 _require_no_nodes(transaction)
             ids: dict[int, int] = {}
             for create, rows in inserts:
@@ -167,11 +150,10 @@ class SessionSink(CypherSink):
                 ids |= {row[0]: row[1] for row in transaction.run(query, rows=rows)}
             return ids
 
-        self._ids |= self._session.execute_write(work)
+        self._ids |= self._transact(work)
 
     def _create_relationships(self, inserts: _Inserts) -> None:
         def work(transaction: Transaction) -> None:
-            self._check_database(transaction)
             match = "MATCH (s) WHERE id(s) = row[0] MATCH (e) WHERE id(e) = row[1]"
             for create, rows in inserts:
                 mapped = [[self._id(start), self._id(end), values] for start, end, values in rows]
@@ -179,12 +161,73 @@ class SessionSink(CypherSink):
                 if transaction.run(query, rows=mapped).value() != [len(rows)]:
                     raise Rejected("nodes were deleted or hidden during the restore")
 
-        self._session.execute_write(work)
+        self._transact(work)
 
     def _id(self, source_id: int) -> int:
         if source_id not in self._ids:
             raise BadInput(f"a relationship refers to node {source_id}, which does not exist")
         return self._ids[source_id]
+
+
+class TransactionSink(_SessionSink):
+    """A Samyama database, loaded in one transaction that is retried after a transient error."""
+
+    def write(self, source: RowSource, progress: Progress) -> None:
+        try:
+            DEFAULT_RETRY.call(lambda: self._attempt(source, progress))
+        except ClientError as error:
+            if error.code in (codes.TRANSACTION_OUT_OF_MEMORY_ERROR, codes.TRANSACTION_TIMED_OUT):
+                error.add_note(
+                    "Nothing was restored: an existing database is loaded in one transaction. To avoid its limits,"
+                    " pass --database with a new name, or drop the empty database and pass its name."
+                )
+            raise
+        # The restore has committed, so losing the server now is not a failure.
+        with suppress(TransientError):
+            self._check_database(self._session)
+
+    def _attempt(self, source: RowSource, progress: Progress) -> None:
+        self._ids = {}
+        with self._session.begin_transaction() as self._transaction:
+            self._check_database(self._transaction)
+            super().write(source, progress)
+            try:
+                self._transaction.commit()
+            except KeyboardInterrupt:
+                raise OutcomeUnknown(
+                    "interrupted; the whole backup may have been restored"
+                ) from None
+
+    def _transact(self, work: Callable[[Transaction], T]) -> T:
+        return work(self._transaction)
+
+
+class BatchSink(_SessionSink):
+    """A Neo4j database, which cannot change its schema and its data in one transaction. Each batch is retried.
+
+    Raises: Unfinished: the load failed after something may have been committed.
+    """
+
+    _has_committed = False
+
+    def write(self, source: RowSource, progress: Progress) -> None:
+        try:
+            super().write(source, progress)
+            self._session.execute_write(self._check_database)
+        except (SamyamaError, ValueError, TypeError, OSError, KeyboardInterrupt) as error:
+            if self._has_committed or isinstance(error, OutcomeUnknown | KeyboardInterrupt):
+                advice = "The restore is incomplete. Empty the database before you retry."
+                raise Unfinished(f"{str(error) or 'interrupted'}\n{advice}") from None
+            raise
+
+    def _transact(self, work: Callable[[Transaction], T]) -> T:
+        def checked(transaction: Transaction) -> T:
+            self._check_database(transaction)
+            return work(transaction)
+
+        result = self._session.execute_write(checked)
+        self._has_committed = True
+        return result
 
 
 def require_empty(session: Session) -> None:

@@ -1,27 +1,44 @@
-"""Creates a database from a seed, in a new directory or on a cluster. A failure leaves nothing behind."""
+"""Creates a database from a seed, in a new directory or on a cluster.
+
+The graph and its schema are complete before the database appears, so there is never anything to roll back.
+"""
 
 from __future__ import annotations
 
 import tempfile
 import uuid
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
+from typing import Protocol
 
 from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._base.directory import check_new_path, create_private, staged_directory
 from samyama._client.base import BaseDatabase
 from samyama._client.client import Client
 from samyama._client.database import Database
-from samyama._client.session import Query
-from samyama._ops.cluster.seeding import Seed, Seeder, Unfinished, check_database_name
-from samyama._transfer.graph_source import COUNT_NODES, LATEST_TRANSACTION
+from samyama._client.session import Transaction
+from samyama._ops.cluster.seeding import GraphSeed, Seed, Seeder, Unfinished, check_database_name
+from samyama._transfer.graph_source import COUNT_NODES
 from samyama._transfer.pipeline import Progress, Source
 from samyama._transfer.schema import SchemaStatement
-from samyama.errors import OutcomeUnknown, Rejected, SamyamaError, Unavailable
+from samyama.errors import OutcomeUnknown, Rejected, SamyamaError
 
-__all__ = ["NewDatabase", "NewDirectory", "SnapshotSink"]
+__all__ = ["Hooks", "NewDatabase", "NewDirectory", "SnapshotSink"]
+
+_CREATE = "CREATE DATABASE $name OPTIONS {seed: $seed, uuid: $id}"
+_IDS = "SHOW DATABASES YIELD name, databaseID WHERE name = $name RETURN databaseID"
+
+
+class Hooks(Protocol):
+    """Extra steps before a database is published. If one raises, nothing is created."""
+
+    def verify(self, staged: Database, progress: Progress) -> None:
+        """Check the graph and its schema, which are in the default database of ``staged``."""
+
+    def before_publishing(self) -> list[str]:
+        """Return administration commands to commit together with the database."""
 
 
 class SnapshotSink(ABC):
@@ -30,28 +47,20 @@ class SnapshotSink(ABC):
     name = DEFAULT_DATABASE
     #: The server that will host the database, if it is already running.
     client: Client | None = None
-    _schema_commits = 0
 
     def write(self, source: Source, progress: Progress) -> None:
         with tempfile.TemporaryFile() as spool:
             self.load(source.encode(spool, progress), source.schema, progress)
 
-    def load(self, seed: Seed, schema: Iterable[SchemaStatement], progress: Progress) -> None:
-        with self.staged(seed, progress) as server:
-            self.complete(server, schema, progress)
-
     @abstractmethod
-    def staged(self, seed: Seed, progress: Progress) -> AbstractContextManager[BaseDatabase]:
-        """Create the database, and remove it again if the block fails. The block must call :meth:`complete`."""
-
-    def complete(
-        self, server: BaseDatabase, schema: Iterable[SchemaStatement], progress: Progress
+    def load(
+        self,
+        seed: Seed,
+        schema: Sequence[SchemaStatement],
+        progress: Progress,
+        hooks: Hooks | None = None,
     ) -> None:
-        """Make the staged database writable, and create its schema."""
-        for statement in schema:
-            progress(statement.text)
-            result = server.execute_query(statement.text, database_=self.name)
-            self._schema_commits += result.summary.counters.contains_updates
+        """Create the database atomically."""
 
 
 class NewDirectory(SnapshotSink):
@@ -64,23 +73,26 @@ class NewDirectory(SnapshotSink):
     def __str__(self) -> str:
         return str(self._path)
 
-    @contextmanager
-    def staged(self, seed: Seed, progress: Progress) -> Iterator[BaseDatabase]:
-        progress("verifying the graph and writing its snapshot")
-        with staged_directory(self._path) as directory:
-            with create_private(directory / "SEED") as file:
-                file.writelines(seed.pieces())
-            with Database(directory) as database:
-                # This waits until the node is the leader, and so has started its log.
-                database.execute(COUNT_NODES).consume()
-                yield database
-            (directory / "SEED").unlink()
+    def load(
+        self,
+        seed: Seed,
+        schema: Sequence[SchemaStatement],
+        progress: Progress,
+        hooks: Hooks | None = None,
+    ) -> None:
+        with (
+            staged_directory(self._path) as directory,
+            _build(directory, seed, schema, progress) as staged,
+        ):
+            if hooks:
+                hooks.verify(staged, progress)
+                _administer(staged, hooks.before_publishing())
 
 
 class NewDatabase(SnapshotSink):
-    """A database on a running cluster. Its graph appears atomically, and is read-only until all replicas have it.
+    """A database on a running cluster. It is read-only until all replicas have it, and is never dropped.
 
-    Raises: Unfinished: a failed transfer could not be rolled back.
+    Raises: Unfinished: the database was or may have been created, but may still be read-only.
     """
 
     client: Client
@@ -88,88 +100,87 @@ class NewDatabase(SnapshotSink):
     def __init__(self, client: Client, name: str, timeout_s: float) -> None:
         self.client, self.name = client, name.lower()
         check_database_name(self.name)
-        if self._listed("databaseID"):
+        if client.execute_query(_IDS, {"name": self.name}, "r", SYSTEM_DATABASE).records:
             raise Rejected(f"database `{name}` already exists; choose a new name")
         self._seeder = Seeder(client, timeout_s)
         #: Distinguishes this database from one that somebody else creates under the same name.
         self._id = str(uuid.uuid4())
-        self._was_writable = False
 
     def __str__(self) -> str:
         count = len(self._seeder.members)
         return f"the database {self.name}" + (f" on all {count} members" if count > 1 else "")
 
-    @contextmanager
-    def staged(self, seed: Seed, progress: Progress) -> Iterator[BaseDatabase]:
-        seed_id = self._seeder.send(seed, progress)
+    def load(
+        self,
+        seed: Seed,
+        schema: Sequence[SchemaStatement],
+        progress: Progress,
+        hooks: Hooks | None = None,
+    ) -> None:
+        with tempfile.TemporaryDirectory() as directory:
+            if schema or hooks:
+                with _build(Path(directory), seed, schema, progress) as staged:
+                    if hooks:
+                        hooks.verify(staged, progress)
+                    seed = _save(staged, Path(directory, "graph"))
+            seed_id = self._seeder.send(seed, progress)
+        commands = [_CREATE, *(hooks.before_publishing() if hooks else ())]
         try:
-            self._run(
-                "CREATE DATABASE $name OPTIONS {seed: $seed, uuid: $id}", seed=seed_id, id=self._id
-            )
+            _administer(self.client, commands, name=self.name, seed=seed_id, id=self._id)
         except (OutcomeUnknown, KeyboardInterrupt) as error:
-            raise self._left_behind(error, "may have been created") from None
+            raise self._unfinished(error, "may have been created") from None
         try:
             self._seeder.wait_for_copies(self.name, seed.fingerprint, progress)
-            yield self.client
-        except BaseException as error:
-            self._roll_back(error)
-            if isinstance(error, OutcomeUnknown):
-                raise Unavailable(f"{error}\n`{self.name}` has been dropped.") from None
+            with self.client.session(database=SYSTEM_DATABASE) as session:
+                session.execute_write(self._make_writable)
+        except Unfinished:
             raise
-
-    def complete(
-        self, server: BaseDatabase, schema: Iterable[SchemaStatement], progress: Progress
-    ) -> None:
-        self._check_not_replaced()
-        self._was_writable = True
-        self._run("ALTER DATABASE $name SET ACCESS READ WRITE WAIT")
-        super().complete(server, schema, progress)
-        self._check_not_replaced()
-
-    def _roll_back(self, cause: BaseException) -> None:
-        """Drop the database, unless that could lose somebody else's data."""
-        try:
-            if not (ids := self._listed("databaseID")):
-                raise Rejected("it is not visible to this user, or no longer exists")
-            if self._id not in ids:
-                return
-            if self._was_writable:
-                self._run("ALTER DATABASE $name SET ACCESS READ ONLY WAIT")
-                # An encoded seed is transaction 1.
-                if self._latest_transaction() != 1 + self._schema_commits:
-                    raise Rejected("another client may have written to it, so it is now read-only")
-            elif (
-                "read-write" in self._listed("access") or self._seeder.latest_applied(self.name) > 1
-            ):
-                raise Rejected("another client has made it writable, and may have written to it")
-            self._run("DROP DATABASE $name IF EXISTS")
         except (SamyamaError, OSError, KeyboardInterrupt) as error:
-            raise self._left_behind(cause, f"was not dropped: {_reason(error)}") from None
+            raise self._unfinished(error, "was created") from None
 
-    def _left_behind(self, cause: BaseException, state: str) -> Unfinished:
+    def _make_writable(self, transaction: Transaction) -> None:
+        # The list is empty if the user lacks ACCESS to the database, which an import does not require.
+        if set(transaction.run(_IDS, name=self.name).value()) - {self._id}:
+            raise Unfinished(f"`{self.name}` was created, but another client has replaced it")
+        transaction.run("ALTER DATABASE $name SET ACCESS READ WRITE WAIT", name=self.name)
+
+    def _unfinished(self, cause: BaseException, state: str) -> Unfinished:
         return Unfinished(
-            f"{_reason(cause)}\n`{self.name}` {state}\n"
-            f"It is incomplete. Run DROP DATABASE `{self.name}` before you retry."
+            f"{str(cause) or 'interrupted'}\n`{self.name}` {state} with its whole graph and schema, and may still be"
+            f" read-only. When SHOW DATABASES YIELD * lists it as online everywhere, with the databaseID {self._id},"
+            f" run ALTER DATABASE `{self.name}` SET ACCESS READ WRITE."
         )
 
-    def _check_not_replaced(self) -> None:
-        if (ids := self._listed("databaseID")) and self._id not in ids:
-            raise Rejected(f"database `{self.name}` was replaced during the transfer")
 
-    def _listed(self, column: str) -> list[str]:
-        """Return nothing if the user lacks ACCESS to the database, which an import does not require."""
-        query = f"SHOW DATABASES YIELD name, {column} WHERE name = $name RETURN {column}"
-        result = self.client.execute_query(query, {"name": self.name}, "r", SYSTEM_DATABASE)
-        return [record[0] for record in result.records]
+@contextmanager
+def _build(
+    directory: Path, seed: Seed, schema: Sequence[SchemaStatement], progress: Progress
+) -> Iterator[Database]:
+    """Load a graph into a private embedded database, and create its schema, which validates the constraints."""
+    progress("verifying the graph and writing its snapshot")
+    with create_private(directory / "SEED") as file:
+        file.writelines(seed.pieces())
+    with Database(directory) as database:
+        # This waits until the node is the leader, and so has started its log.
+        database.execute(COUNT_NODES).consume()
+        (directory / "SEED").unlink()
+        for statement in schema:
+            progress(statement.text)
+            database.execute_query(statement.text)
+        yield database
 
-    def _latest_transaction(self) -> int:
-        query = Query(LATEST_TRANSACTION, {"samyama.read": "linearizable"})
-        return int(self.client.execute_query(query, None, "r", self.name).records[0][0])
 
-    def _run(self, command: str, **parameters: object) -> None:
-        parameters["name"] = self.name
-        self.client.execute_query(command, parameters, database_=SYSTEM_DATABASE)
+def _save(database: Database, path: Path) -> Seed:
+    graph = database._node.graph()
+    path.touch()
+    graph.write(path)
+    return GraphSeed(path, f"{graph.fingerprint:032x}", path.stat().st_size)
 
 
-def _reason(error: BaseException) -> str:
-    return str(error) or "interrupted"
+def _administer(server: BaseDatabase, commands: list[str], **parameters: str) -> None:
+    def work(transaction: Transaction) -> None:
+        for command in commands:
+            transaction.run(command, parameters).consume()
+
+    with server.session(database=SYSTEM_DATABASE) as session:
+        session.execute_write(work)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gzip
-import io
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,14 +17,14 @@ from tests.support.transfer import command, content, write_backup
 import samyama
 from samyama._base.escaping import quoted_name
 from samyama._base.exit_codes import Exit
-from samyama._ops.cluster.seeding import Unfinished
+from samyama._ops.cluster.seeding import Seeder
 from samyama._transfer import cypher_sink, selection
 from samyama._transfer.backup import logical
 from samyama._transfer.graph_source import GraphSource
 from samyama._transfer.parquet.table import Table
 from samyama._transfer.snapshot_sink import NewDatabase
 from samyama._transfer.visibility import PartialView
-from samyama.errors import Rejected
+from samyama.errors import ClientError
 from samyama.testing import Cluster
 
 pytestmark = pytest.mark.cluster
@@ -62,6 +61,7 @@ ROUTES = [
 
 NODE = {"n": 1, "l": ["N"], "p": {}}
 INDEX = {"index": "CREATE INDEX FOR (n:N) ON n.x"}
+UNIQUE = {"constraint": "CREATE CONSTRAINT FOR (n:N) REQUIRE n.i IS UNIQUE"}
 VIOLATED = {"constraint": "CREATE CONSTRAINT FOR (n:N) REQUIRE n.i IS NOT NULL"}
 
 
@@ -207,66 +207,77 @@ def test_a_failed_restore_leaves_nothing(
     assert "target" not in server.execute("SHOW DATABASES").value()
 
 
-def test_a_partial_restore_into_an_existing_database_says_so(server: samyama.Client) -> None:
-    file, target = (
-        write_backup(Path("file"), [VIOLATED, NODE]),
-        target_of(server, "existing database"),
+def test_an_existing_database_is_restored_atomically(server: samyama.Client) -> None:
+    target = target_of(server, "existing database")
+    empty = target_content(server, "existing database")
+    code, output = command(
+        "restore", write_backup(Path("bad"), [VIOLATED, NODE]), "--to", *target.split()
     )
-    code, output = command("restore", file, "--to", *target.split())
-    assert (code, "The restore is incomplete" in output) == (Exit.UNKNOWN, True)
+    assert code == Exit.REJECTED, output
+
+    def check(_: str) -> None:
+        assert target_content(server, "existing database") == empty
+
+    source = logical.BackupSource(write_backup(Path("file"), [UNIQUE, INDEX, NODE]))
+    cypher_sink.TransactionSink(server.session(database="target")).write(source, check)
+    assert len(server.execute("USE target SHOW RANGE INDEXES").value()) == 2
 
 
-@pytest.mark.parametrize("is_replaced", [False, True])
-def test_a_rollback_never_drops_the_writes_of_others(
-    server: samyama.Client, is_replaced: bool
+def test_a_backup_that_exceeds_one_transaction_is_rejected_with_advice() -> None:
+    nodes = [NODE | {"n": id} for id in range(5_000)]
+    source = logical.BackupSource(write_backup(Path("file"), [INDEX, *nodes]))
+    with samyama.open() as db:
+        with pytest.raises(ClientError, match="pass --database"):
+            cypher_sink.TransactionSink(db.session()).write(source, print)
+        assert db.execute("MATCH (n) RETURN count(n)").value() == [0]
+
+
+@pytest.mark.parametrize(
+    ("interference", "count"),
+    [
+        ([], 1),
+        (["ALTER DATABASE target SET ACCESS READ WRITE WAIT", "USE target CREATE ()"], 2),
+        (["CREATE OR REPLACE DATABASE target WAIT", "USE target CREATE (), (), ()"], 3),
+    ],
+)
+@pytest.mark.parametrize("is_interrupted", [False, True])
+def test_a_new_database_appears_with_its_schema_and_is_never_dropped(
+    server: samyama.Client,
+    monkeypatch: pytest.MonkeyPatch,
+    interference: list[str],
+    count: int,
+    is_interrupted: bool,
 ) -> None:
-    def interfere(status: str) -> None:
-        if status == INDEX["index"]:
-            if is_replaced:
-                server.execute("CREATE OR REPLACE DATABASE target WAIT")
-            server.execute("USE target CREATE (:Acknowledged)")
+    wait_for_copies = Seeder.wait_for_copies
 
-    source = logical.BackupSource(write_backup(Path("file"), [INDEX, VIOLATED, NODE]))
-    with pytest.raises(Rejected if is_replaced else Unfinished, match=r"replaced|another client"):
-        NewDatabase(server, "target", 120).write(source, interfere)
-    assert server.execute("USE target MATCH (n:Acknowledged) RETURN count(n)").value() == [1]
+    def interfere(*arguments: Any) -> None:
+        wait_for_copies(*arguments)
+        assert len(server.execute("USE target SHOW RANGE INDEXES").value()) == 2
+        assert len(server.execute("USE target SHOW CONSTRAINTS").value()) == 1
+        for statement in interference:
+            server.execute(statement)
+        if is_interrupted:
+            raise KeyboardInterrupt
 
-
-@pytest.mark.parametrize("steps", [1, 2, 3])
-def test_a_rollback_spares_a_database_that_an_operator_has_opened(
-    server: samyama.Client, steps: int
-) -> None:
-    statements = [
-        "ALTER DATABASE target SET ACCESS READ WRITE WAIT",
-        "USE target CREATE ()",
-        "ALTER DATABASE target SET ACCESS READ ONLY WAIT",
-    ]
-    seed = logical.BackupSource(write_backup(Path("file"), [NODE])).encode(io.BytesIO(), print)
-
-    def interrupted_transfer() -> None:
-        with NewDatabase(server, "target", 120).staged(seed, print):
-            for statement in statements[:steps]:
-                server.execute(statement)
-            raise TimeoutError
-
-    with pytest.raises(Unfinished, match="another client"):
-        interrupted_transfer()
-    assert server.execute("USE target MATCH (n) RETURN count(n)").value() == [min(steps, 2)]
+    monkeypatch.setattr(Seeder, "wait_for_copies", interfere)
+    file = write_backup(Path("file"), [UNIQUE, INDEX, NODE])
+    code, output = command("restore", file, "--to", *target_of(server, "new database").split())
+    is_replaced = any("REPLACE" in statement for statement in interference)
+    assert code == (Exit.UNKNOWN if is_interrupted or is_replaced else Exit.OK), output
+    assert "DROP" not in output
+    assert server.execute("USE target MATCH (n) RETURN count(n)").value() == [count]
 
 
-def test_a_user_without_access_can_load_a_graph_and_is_told_what_remains() -> None:
+def test_a_user_without_access_can_load_a_graph() -> None:
     privileges = ("SERVER MANAGEMENT", "SHOW SERVERS", "CREATE DATABASE", "SET DATABASE ACCESS")
     grants = [f"GRANT {privilege} ON DBMS TO loader" for privilege in privileges]
-    plain = logical.BackupSource(write_backup(Path("plain"), [NODE]))
     indexed = logical.BackupSource(write_backup(Path("indexed"), [INDEX, NODE]))
     with secured(1, None) as cluster:
         administer(node := cluster.node(1), "CREATE ROLE loader", *grants)
         create_user(node, "ada", "loader")
         with samyama.connect(cluster.uri, auth=("ada", PASSWORD)) as client:
-            NewDatabase(client, "plain", 120).write(plain, print)
-            with pytest.raises(Unfinished, match="was not dropped"):
-                NewDatabase(client, "indexed", 120).write(indexed, print)
-        assert administer(node, "MATCH (n) SET n.x = 1 RETURN count(n)", db="plain").value == 1
+            NewDatabase(client, "indexed", 120).write(indexed, print)
+        assert administer(node, "MATCH (n) SET n.x = 1 RETURN count(n)", db="indexed").value == 1
 
 
 @pytest.mark.parametrize("scan", ["nodes", "relationships", "groups", "arrow_batches"])

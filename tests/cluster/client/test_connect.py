@@ -19,7 +19,14 @@ from tests.cluster.security.tenants import PASSWORD, secured
 
 import samyama
 from samyama._client import connection
-from samyama.errors import AuthError, OutcomeUnknown, QueryError, TransientError, Unreachable
+from samyama.errors import (
+    AuthError,
+    ClientError,
+    OutcomeUnknown,
+    QueryError,
+    TransientError,
+    Unreachable,
+)
 from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster
@@ -253,6 +260,16 @@ def test_a_lagging_member_never_hides_the_clients_own_writes() -> None:
                     return error.value.code.endswith("BookmarkTimeout")
 
                 wait_until("the member to start", waits_for_bookmark)
+
+
+def test_an_oversized_request_is_rejected_and_not_retried() -> None:
+    settings = {"limits": {"message_bytes_max": 1 << 20}}
+    with Cluster(1, settings=settings) as cluster, samyama.connect(cluster.uri) as db:
+        # The server reads the first one to its end, but disconnects during the second.
+        for size_bytes in (2 << 20, 128 << 20):
+            with pytest.raises(ClientError, match="1048576"):
+                db.execute_query("RETURN $x IS NULL", x=bytes(size_bytes))
+            assert db.execute("RETURN 1").value() == [1]
 
 
 FORK = """

@@ -69,7 +69,7 @@ CASES = [
         "import --nodes {files}/nodes.csv --to {uri} --database imported --timeout-s 2",
         3,
         midway="/seed",
-        interrupted=(1, 5),
+        interrupted=(5,),
     ),
     Case(
         "restore {files}/backup --to {uri} --database neo4j --as restored --timeout-s 2",

@@ -18,7 +18,8 @@ from samyama._client.retry import Backoff
 from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer import cypher_sink
 from samyama._transfer.backup.logical import BackupSource
-from samyama._transfer.cypher_sink import NotEmpty, SessionSink
+from samyama._transfer.cypher_sink import BatchSink, NotEmpty, TransactionSink
+from samyama.errors import Rejected
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import PULL, RESET, RUN
@@ -197,7 +198,10 @@ def test_use_is_obeyed_or_rejected(admin: BoltConnection) -> None:
     assert count(admin, "one") == 0
 
 
-def test_a_restore_fails_if_its_database_is_replaced(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("sink", "error"), [(TransactionSink, Rejected), (BatchSink, Unfinished)])
+def test_a_restore_fails_if_its_database_is_replaced(
+    sink: Any, error: type[Exception], tmp_path: Path
+) -> None:
     with samyama.open() as db:
         db.execute("CREATE DATABASE one WAIT").consume()
         records = [{"n": id, "l": [], "p": {}} for id in range(5_000)]
@@ -209,8 +213,8 @@ def test_a_restore_fails_if_its_database_is_replaced(tmp_path: Path) -> None:
                 db.execute("CREATE OR REPLACE DATABASE one WAIT").consume()
 
         with db.session(database="one") as session:
-            with pytest.raises(Unfinished, match="was replaced"):
-                SessionSink(session).write(source, replace)
+            with pytest.raises(error, match="was replaced"):
+                sink(session).write(source, replace)
             assert session.run("MATCH (n) RETURN count(n)").single(strict=True)[0] == 0
 
 
@@ -236,7 +240,7 @@ def test_each_step_of_a_restore_waits_for_a_database_that_is_unavailable(
         monkeypatch.setattr(Backoff, "pause_s", start_in_the_pause)
         stop(None)
         with db.session(database="one") as session:
-            sink = SessionSink(session)
+            sink = BatchSink(session)
             stop(None)
             sink.write(BackupSource(write_backup(tmp_path / "file", records)), stop)
             assert session.run("MATCH (a:A) RETURN count(a)").value() == [1]
@@ -264,7 +268,7 @@ def test_one_of_two_concurrent_restores_into_an_empty_database_is_rejected(
     def restore(_: int) -> bool:
         with samyama.connect(cluster.uri) as client:
             try:
-                SessionSink(client.session(database="one")).write(source, print)
+                TransactionSink(client.session(database="one")).write(source, print)
             except NotEmpty:
                 return False
             return True

@@ -16,13 +16,14 @@ from tests.support.command import samyama_command
 import samyama
 from samyama import connect
 from samyama._client.admin import Admin
+from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer.encoder import EncodedSeed
 from samyama._transfer.importer.files import Dialect
 from samyama._transfer.importer.groups import parse_group
 from samyama._transfer.importer.rejects import Rejects
 from samyama._transfer.importer.source import FileSource
 from samyama._transfer.snapshot_sink import NewDatabase, NewDirectory
-from samyama.errors import Rejected, Unavailable
+from samyama.errors import Rejected
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -115,20 +116,15 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
         return id
 
     target = NewDatabase(connect(three.node(2).bolt_uri), "lost", 120)
-    roll_back = target._roll_back
-
-    def check_and_roll_back(cause: BaseException) -> None:
-        statuses = [node.status() for node in three]
-        states = {db.state for status in statuses for db in status.listed if db.name == "lost"}
-        assert states <= {"starting", None}
-        assert all(db.name != "lost" for status in statuses for db in status.databases)
-        roll_back(cause)
-
     with monkeypatch.context() as patch:
         patch.setattr(Admin, "send_seed", send_and_restart)
-        patch.setattr(target, "_roll_back", check_and_roll_back)
-        with pytest.raises(Unavailable, match=r"lost the graph.*\n`lost` has been dropped"):
+        with pytest.raises(Unfinished, match=r"lost the graph.*DROP DATABASE `lost`"):
             target.load(seed, (), print)
+    statuses = [node.status() for node in three]
+    states = {db.state for status in statuses for db in status.listed if db.name == "lost"}
+    assert states <= {"starting", None}
+    assert all(db.name != "lost" for status in statuses for db in status.databases)
+    target.client.execute_query("DROP DATABASE lost")
     NewDatabase(target.client, "lost", 120).load(seed, (), print)
     assert run_query(three.node(3), "lost", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
 

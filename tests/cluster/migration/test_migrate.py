@@ -165,7 +165,7 @@ def test_an_interruption_leaves_nothing(source: Node, target: Node, tmp_path: Pa
     assert not list(tmp_path.iterdir())
 
 
-def test_a_mismatch_in_the_copy_is_detected_and_the_database_dropped(
+def test_a_mismatch_in_the_copy_is_detected_before_it_is_published(
     source: Node, target: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     to_parts, day = types.to_parts, types.Duration(0, 1, 0, 0)

@@ -270,11 +270,7 @@ class Run:
             w in output for w in ("TransientError", "NotALeader", *self.allowed_rejections())
         )
         is_transient |= bool(unless) and unless in output
-        # A restore that is rejected midway has the same exit code as an unknown outcome.
-        is_rejected_midway = (
-            "The restore is incomplete. Empty" in output and "connection" not in output
-        )
-        is_unknown = done.returncode == Exit.UNKNOWN and not is_rejected_midway
+        is_unknown = done.returncode == Exit.UNKNOWN
         is_allowed = may_reject or is_transient or self.has_fault or is_unknown
         if done.returncode in (Exit.BUG, Exit.USAGE) or (done.returncode and not is_allowed):
             raise Finding(f"{name} failed", output)

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
 from typing import Protocol
 
 from samyama._base.database_names import name_error
-from samyama._client.admin import Member, list_members
+from samyama._client.admin import PIECE_BYTES, Member, list_members
 from samyama._client.client import Client
 from samyama._client.retry import Poll
 from samyama._client.status import NodeStatus
 from samyama.errors import OutcomeUnknown, Rejected, Unavailable
 
-__all__ = ["Seed", "Seeder", "Unfinished", "check_database_name"]
+__all__ = ["GraphSeed", "Seed", "Seeder", "Unfinished", "check_database_name"]
 
 STATUS_TIMEOUT_S = 30
 
@@ -30,6 +32,20 @@ class Seed(Protocol):
     @property
     def size_bytes(self) -> int: ...
     def pieces(self) -> Iterator[bytes]: ...
+
+
+@dataclass(frozen=True)
+class GraphSeed:
+    """A seed in a file."""
+
+    path: Path
+    fingerprint: str
+    size_bytes: int
+
+    def pieces(self) -> Iterator[bytes]:
+        with self.path.open("rb") as file:
+            while piece := file.read(PIECE_BYTES):
+                yield piece
 
 
 def check_database_name(name: str) -> None:
@@ -71,11 +87,6 @@ class Seeder:
         """Return whether any member has a database with this content."""
         statuses = (member.admin.status(STATUS_TIMEOUT_S) for member in self.members)
         return any(status.about(name).fingerprint == fingerprint for status in statuses)
-
-    def latest_applied(self, name: str) -> int:
-        """Return the highest transaction number of a database on any reachable member. Needs no quorum."""
-        statuses = filter(None, map(_status, self.members))
-        return max((status.about(name).transaction_number for status in statuses), default=0)
 
     def full_members(self) -> list[int]:
         """Return the ids of the members that have reached their memory limit."""

@@ -1,4 +1,4 @@
-"""Runs the steps of a migration. If any of them fails, the new database is removed."""
+"""Runs the steps of a migration. The new database and its roles appear together, after all checks."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import time
 from dataclasses import dataclass, field
 
 from samyama._client.base import BaseDatabase
-from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer.migrate.comparison import Digest, differences, digest_of
 from samyama._transfer.migrate.endpoint import TARGET, Endpoint
 from samyama._transfer.migrate.findings import CannotMigrate, SourceChanged, has_problems
@@ -16,7 +15,6 @@ from samyama._transfer.migrate.schema import read_schema, schema_differences
 from samyama._transfer.pipeline import Progress
 from samyama._transfer.schema import SchemaStatement
 from samyama._transfer.snapshot_sink import SnapshotSink
-from samyama.errors import OutcomeUnknown
 
 __all__ = ["Migration", "Outcome"]
 
@@ -29,10 +27,6 @@ class Outcome:
     relationships: int = 0
     digest: Digest = field(default_factory=dict)
     steps_s: dict[str, float] = field(default_factory=dict)
-
-
-class _RolesUnknown(Exception):
-    """The roles may have been created. Unlike other unknown outcomes, dropping the database does not resolve it."""
 
 
 class Migration:
@@ -55,7 +49,7 @@ class Migration:
         return make_plan(self._source, server, name, self._choices)
 
     def run(self, progress: Progress) -> Outcome:
-        """Raises: CannotMigrate, BadInput. Unfinished: a failure could not be rolled back."""
+        """Raises: CannotMigrate, BadInput. Unfinished: the new database may still be read-only."""
         if has_problems(self.plan.findings):
             raise CannotMigrate("fix the problems above first")
         self._step_started, outcome = time.monotonic(), self._outcome
@@ -67,43 +61,25 @@ class Migration:
             outcome.digest = digest_of(self._source, progress)
             self._require_unchanged()
             self._end_step("hash the source")
-            try:
-                with self._sink.staged(seed, progress) as server:
-                    self._end_step("load")
-                    self._verify_and_complete(server, progress)
-            except _RolesUnknown as error:
-                raise Unfinished(str(error)) from None
+            schema = [SchemaStatement(item.kind, item.statement) for item in self.plan.schema]
+            self._sink.load(seed, schema, progress, hooks=self)
+            self._end_step("publish")
         return outcome
 
-    def _verify_and_complete(self, server: BaseDatabase, progress: Progress) -> None:
-        target = Endpoint(TARGET, server, self._sink.name)
+    def verify(self, staged: BaseDatabase, progress: Progress) -> None:
+        self._end_step("load")
+        target = Endpoint(TARGET, staged)
         _require_equal(differences(self._outcome.digest, digest_of(target, progress)))
-        self._end_step("hash the target")
-        schema = [SchemaStatement(item.kind, item.statement) for item in self.plan.schema]
-        self._sink.complete(server, schema, progress)
         _require_equal(schema_differences(self.plan.schema, read_schema(target)))
+        self._end_step("hash the target")
+
+    def before_publishing(self) -> list[str]:
         # Privileges are stored in `system`, so the bookmark does not cover them.
         current = self._make_plan().roles
         if current.roles != self.plan.roles.roles or has_problems(current.findings):
             raise CannotMigrate("roles have changed during the migration; run it again")
         self._require_unchanged()
-        # Roles come last, because dropping the database does not remove them.
-        if self.plan.roles.roles:
-            self._create_roles(target)
-        self._end_step("schema and roles")
-
-    def _create_roles(self, target: Endpoint) -> None:
-        plan = self.plan.roles
-        statements = [text for role in plan.roles for text in plan.statements(role)]
-        try:
-            target.write(statements, in_system=True)
-        except (OutcomeUnknown, KeyboardInterrupt) as error:
-            if self._sink.client is None:
-                raise
-            raise _RolesUnknown(
-                f"{str(error) or 'interrupted'}\nThese roles may have been created: {', '.join(plan.roles)}."
-                " Drop them before you retry."
-            ) from None
+        return [text for role in current.roles for text in self.plan.roles.statements(role)]
 
     def _require_unchanged(self) -> None:
         if self._source.bookmark() != self._bookmark:

@@ -56,7 +56,15 @@ def back_up_and_restore(run: Run) -> None:
         lambda name, file: run.command(
             "backup create", uri, "--logical", "--database", name, "--to", file
         ),
-        lambda name, file: run.command("restore", file, "--to", uri, "--database", name),
+        lambda name, file: run.command(
+            "restore",
+            file,
+            "--to",
+            uri,
+            "--database",
+            name,
+            unless="Nothing was restored: an existing",
+        ),
         creates_target=run.pick([False, True]),
     )
 

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-from collections.abc import Iterator
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
@@ -15,7 +13,7 @@ import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.directory import create_private, sync_directory
-from samyama._client.admin import PIECE_BYTES
+from samyama._ops.cluster.seeding import GraphSeed
 from samyama._ops.inspect import Damage
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.backup.cluster.catalog import Catalog
@@ -119,20 +117,6 @@ def _read_manifest(path: Path) -> _Manifest:
         return open_sealed(path.read_bytes(), _Manifest, (FORMAT, VERSION), path)
     except FileNotFoundError:
         raise BackupDamaged(f"{path} is missing, so this is not a complete backup") from None
-
-
-@dataclass(frozen=True)
-class GraphSeed:
-    """A file of a backup as a :class:`samyama._ops.cluster.seeding.Seed`."""
-
-    path: Path
-    fingerprint: str
-    size_bytes: int
-
-    def pieces(self) -> Iterator[bytes]:
-        with self.path.open("rb") as file:
-            while piece := file.read(PIECE_BYTES):
-                yield piece
 
 
 class BackupDirectory:
