@@ -106,8 +106,8 @@ impl<'a> Topology<'a> {
             None => self.adjacency.degree(node) as f64,
             Some(weights) => weights[self.adjacency.range(node)]
                 .iter()
-                .filter(|one| **one > 0.0)
-                .fold(0.0, |sum, one| sum + one),
+                .filter(|weight| **weight > 0.0)
+                .fold(0.0, |sum, weight| sum + weight),
         }
     }
 
@@ -127,7 +127,7 @@ impl<'a> Topology<'a> {
 
     /// Rejects weights for which shortest paths and modularity are undefined and the search may not
     /// terminate.
-    pub fn require_plain_weights(self, job: &Computation<'_>) -> Result<Self, ExecError> {
+    pub fn validate_weights(self, job: &Computation<'_>) -> Result<Self, ExecError> {
         match self.weights.into_iter().flatten().find(|weight| !(0.0..=1e150).contains(*weight)) {
             None => Ok(self),
             Some(weight) => Err(job.failed(&format!(
@@ -152,12 +152,12 @@ impl<'a> Topology<'a> {
         for node in 0..self.node_count() {
             job.step(self.adjacency.degree(node))?;
             for (target, weight) in self.edges(node) {
-                let place = &mut offsets[target + 1];
-                sources[*place] = node as u32;
+                let position = &mut offsets[target + 1];
+                sources[*position] = node as u32;
                 if let Some(weights) = &mut weights {
-                    weights[*place] = weight;
+                    weights[*position] = weight;
                 }
-                *place += 1;
+                *position += 1;
             }
         }
         offsets.pop();
@@ -190,7 +190,7 @@ impl<'a> Topology<'a> {
             edges.clear();
             edges.extend(self.edges(node).filter(|(target, _)| *target != node));
             job.step(edges.len())?;
-            let runs = edges.chunk_by(|one, other| one.0 == other.0);
+            let runs = edges.chunk_by(|a, b| a.0 == b.0);
             simple.push_node(runs.map(|run| (run[0].0, run.iter().map(|(_, weight)| weight).sum())));
         }
         Ok(simple)

@@ -59,7 +59,7 @@ impl Array {
             Self::Floats(items) => Value::Float(items[index]),
             Self::Embeddings { dimension, coordinates } => {
                 let own = &coordinates[index * dimension..][..*dimension];
-                own.iter().map(|one| Value::Float((*one).into())).collect::<Vec<_>>().into()
+                own.iter().map(|x| Value::Float((*x).into())).collect::<Vec<_>>().into()
             }
             Self::Values(items) => items[index].clone(),
         }
@@ -74,7 +74,7 @@ impl Array {
                 }
             }
             Self::Embeddings { dimension, coordinates } => {
-                out.extend(coordinates[index * dimension..][..*dimension].iter().map(|one| f64::from(*one)));
+                out.extend(coordinates[index * dimension..][..*dimension].iter().map(|x| f64::from(*x)));
             }
             _ => out.push(self.number(index)),
         }
@@ -118,7 +118,7 @@ impl Array {
 
     /// Builds a property array. The error is a value that is neither a number nor a list of numbers, or that
     /// mixes the two kinds.
-    pub(crate) fn of_property(mut values: Vec<Value>) -> Result<Self, Value> {
+    pub(crate) fn from_property(mut values: Vec<Value>) -> Result<Self, Value> {
         for value in &mut values {
             if let Value::Vector(vector) = value {
                 *value = vector.coordinates().collect::<Vec<_>>().into();

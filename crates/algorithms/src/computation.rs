@@ -61,8 +61,8 @@ impl<'a> Computation<'a> {
         }
     }
 
-    pub(crate) fn failed(&self, why: &str) -> ExecError {
-        ExecError::call_failed("procedure", &self.context.declaration().name, why)
+    pub(crate) fn failed(&self, reason: &str) -> ExecError {
+        ExecError::call_failed("procedure", &self.context.declaration().name, reason)
     }
 
     /// Fails if the statement must abort. The operation's memory is reserved separately and is excluded from
@@ -108,9 +108,9 @@ impl<'a> Computation<'a> {
         self.check()
     }
 
-    fn report(&self, part_of_round: f32) {
+    fn report(&self, round_fraction: f32) {
         let (round, rounds) = self.round.get();
-        let fraction = (round as f32 + part_of_round) / rounds.max(1) as f32;
+        let fraction = (round as f32 + round_fraction) / rounds.max(1) as f32;
         // Positive floats sort in the same order as their bit patterns.
         self.progress.0.fetch_max(fraction.min(1.0).to_bits(), Ordering::Relaxed);
     }
@@ -139,7 +139,7 @@ impl<'a> Computation<'a> {
         let chunks = Mutex::new(items.chunks_mut(chunk_items).enumerate());
         let (states, finished, is_stopped) =
             (Mutex::new(Vec::new()), AtomicUsize::new(0), AtomicBool::new(false));
-        let take_part = |before_chunk: &mut dyn FnMut(usize)| {
+        let run_worker = |before_chunk: &mut dyn FnMut(usize)| {
             let (mut state, mut done) = (None, 0);
             while !is_stopped.load(Ordering::Relaxed) {
                 let Some((number, chunk)) = chunks.lock().next() else { break };
@@ -152,7 +152,7 @@ impl<'a> Computation<'a> {
         };
         let mut outcome = Ok(());
         let mut own = || {
-            take_part(&mut |number| {
+            run_worker(&mut |number| {
                 self.report(number as f32 / count as f32);
                 outcome = self.check();
                 is_stopped.store(outcome.is_err(), Ordering::Relaxed);
@@ -160,7 +160,9 @@ impl<'a> Computation<'a> {
         };
         let cores = self.context.caller().resources.cores;
         match cores.map(|cores| (cores, cores.free().min(self.threads_max.min(count).saturating_sub(1)))) {
-            Some((cores, helpers @ 1..)) => drop(cores.share(helpers, &|_| take_part(&mut |_| ()), &mut own)),
+            Some((cores, helpers @ 1..)) => {
+                drop(cores.share(helpers, &|_| run_worker(&mut |_| ()), &mut own))
+            }
             _ => own(),
         }
         outcome?;

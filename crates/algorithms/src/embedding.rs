@@ -18,16 +18,16 @@ const CHUNK_NODES: usize = 256;
 fn fill_sparsely(vector: &mut [f32], value: f32, random: &mut Xoshiro256PlusPlus) {
     vector
         .iter_mut()
-        .for_each(|one| *one = [value, -value, 0.0, 0.0, 0.0, 0.0][random.random_range(0..6u32) as usize]);
+        .for_each(|x| *x = [value, -value, 0.0, 0.0, 0.0, 0.0][random.random_range(0..6u32) as usize]);
 }
 
 fn add_scaled(sum: &mut [f32], vector: &[f32], factor: f32) {
-    sum.iter_mut().zip(vector).for_each(|(sum, one)| *sum += factor * one);
+    sum.iter_mut().zip(vector).for_each(|(sum, x)| *sum += factor * x);
 }
 
 /// Returns the factor that normalizes a vector, or 0 if it has no direction.
 fn inverse_length(vector: &[f32]) -> f32 {
-    Some(1.0 / vector.iter().map(|one| one * one).sum::<f32>().sqrt())
+    Some(1.0 / vector.iter().map(|x| x * x).sum::<f32>().sqrt())
         .filter(|factor| factor.is_finite())
         .unwrap_or(0.0)
 }
@@ -57,7 +57,7 @@ pub fn fast_rp(input: FastRp<'_>, job: &Computation<'_>) -> Result<Array, ExecEr
     }
     let (round_weights, chunk) = (&input.round_weights, CHUNK_NODES * dimension);
     job.begin_round(0, round_weights.len() + 1)?;
-    let mut current = first_vectors(&input, job)?;
+    let mut current = initial_vectors(&input, job)?;
     let (mut embeddings, mut next) = (vec![0.0; current.len()], vec![0.0; current.len()]);
     let mut accumulate = |vectors: &[f32], weight: f64| {
         let add = |(): &mut (), first: usize, sums: &mut [f32]| {
@@ -81,7 +81,7 @@ pub fn fast_rp(input: FastRp<'_>, job: &Computation<'_>) -> Result<Array, ExecEr
                         add_scaled(vector, &current[target * dimension..], weight as f32)
                     });
                     let factor = inverse_length(vector);
-                    vector.iter_mut().for_each(|one| *one *= factor);
+                    vector.iter_mut().for_each(|x| *x *= factor);
                 }
             },
         )?;
@@ -92,7 +92,7 @@ pub fn fast_rp(input: FastRp<'_>, job: &Computation<'_>) -> Result<Array, ExecEr
 }
 
 /// The random part depends only on the seed and the id of a node, so that another projection gives comparable embeddings.
-fn first_vectors(input: &FastRp<'_>, job: &Computation<'_>) -> Result<Vec<f32>, ExecError> {
+fn initial_vectors(input: &FastRp<'_>, job: &Computation<'_>) -> Result<Vec<f32>, ExecError> {
     let (adjacency, ids) = (input.graph.adjacency, input.ids);
     let (dimension, feature_dimension) = (input.dimension, input.feature_dimension);
     let (power, features) = (input.degree_power, &input.features);

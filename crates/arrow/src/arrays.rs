@@ -60,15 +60,13 @@ impl<'m> ArrayBuilder<'m> {
                 cells.convert(|_| None::<()>).map(|_| Arc::new(NullArray::new(values.len())) as _)
             }
             ColumnType::Boolean => {
-                let booleans =
-                    cells.convert(|value| if let Value::Boolean(one) = value { Some(*one) } else { None })?;
+                let booleans = cells
+                    .convert(|value| if let Value::Boolean(flag) = value { Some(*flag) } else { None })?;
                 Ok(Arc::new(BooleanArray::new(booleans.into(), cells.nulls())))
             }
-            ColumnType::Integer => {
-                cells.numbers::<Int64Type>(
-                    |value| if let Value::Integer(one) = value { Some(*one) } else { None },
-                )
-            }
+            ColumnType::Integer => cells.numbers::<Int64Type>(|value| {
+                if let Value::Integer(integer) = value { Some(*integer) } else { None }
+            }),
             ColumnType::Float => cells.numbers::<Float64Type>(|value| match *value {
                 Value::Float(float) => Some(float),
                 Value::Integer(integer) => {
@@ -86,15 +84,15 @@ impl<'m> ArrayBuilder<'m> {
             }
             ColumnType::Bytes => {
                 let (offsets, bytes) = cells.concatenated(|value| {
-                    if let Value::Bytes(one) = value { Some(Cow::Borrowed(one)) } else { None }
+                    if let Value::Bytes(bytes) = value { Some(Cow::Borrowed(bytes)) } else { None }
                 })?;
                 Ok(Arc::new(BinaryArray::try_new(offsets, bytes.into(), cells.nulls())?))
             }
             ColumnType::Date => cells.numbers::<Date32Type>(|value| {
-                if let Value::Date(one) = value { one.days.try_into().ok() } else { None }
+                if let Value::Date(date) = value { date.days.try_into().ok() } else { None }
             }),
             ColumnType::LocalTime => cells.numbers::<Time64NanosecondType>(|value| {
-                if let Value::LocalTime(one) = value { one.nanoseconds.try_into().ok() } else { None }
+                if let Value::LocalTime(time) = value { time.nanoseconds.try_into().ok() } else { None }
             }),
             ColumnType::Timestamp { is_zoned, has_nanoseconds: true } => {
                 cells.numbers::<TimestampNanosecondType>(|value| ticks(value, *is_zoned, 1))
@@ -106,8 +104,9 @@ impl<'m> ArrayBuilder<'m> {
             ColumnType::List(item_type) => self.lists(cells, item_type),
             ColumnType::Map(fields) => self.structs(cells, fields),
             ColumnType::Point => {
-                let maps = cells
-                    .convert(|value| if let Value::Point(one) = value { Some(as_map(one)) } else { None })?;
+                let maps = cells.convert(|value| {
+                    if let Value::Point(point) = value { Some(as_map(point)) } else { None }
+                })?;
                 self.structs(Cells(column_type, &Vec::from_iter(&maps)), &point_fields())
             }
         }
@@ -240,9 +239,14 @@ fn ticks(value: &Value, is_zoned: bool, tick_ns: i128) -> Option<i64> {
 }
 
 fn interval(value: &Value) -> Option<IntervalMonthDayNano> {
-    let Value::Duration(one) = value else { return None };
-    let nanoseconds = (i128::from(one.seconds) * SECOND_NS + i128::from(one.nanoseconds)).try_into().ok()?;
-    Some(IntervalMonthDayNano::new(one.months.try_into().ok()?, one.days.try_into().ok()?, nanoseconds))
+    let Value::Duration(duration) = value else { return None };
+    let nanoseconds =
+        (i128::from(duration.seconds) * SECOND_NS + i128::from(duration.nanoseconds)).try_into().ok()?;
+    Some(IntervalMonthDayNano::new(
+        duration.months.try_into().ok()?,
+        duration.days.try_into().ok()?,
+        nanoseconds,
+    ))
 }
 
 fn as_map(point: &Point) -> Value {

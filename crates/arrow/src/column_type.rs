@@ -128,9 +128,9 @@ impl ColumnType {
 
     /// Returns a value's type without inspecting its contents.
     pub fn outermost(value: &Value) -> Result<Self, ConversionError> {
-        let refused = |what: &str, instead: &str| {
+        let unsupported = |what: &str, suggestion: &str| {
             Err(ConversionError(format!(
-                "contains a {what}, which has no Arrow type; return {instead} instead"
+                "contains a {what}, which has no Arrow type; return {suggestion} instead"
             )))
         };
         Ok(match value {
@@ -148,12 +148,12 @@ impl ColumnType {
             Value::Point(_) => Self::Point,
             Value::List(_) | Value::Vector(_) => Self::List(Box::new(Self::Null)),
             Value::Map(_) => Self::Map(BTreeMap::new()),
-            Value::Time(_) => return refused("time with an offset", "its toString() value"),
+            Value::Time(_) => return unsupported("time with an offset", "its toString() value"),
             Value::Node(_)
             | Value::Relationship(_)
             | Value::VirtualRelationship(_)
             | Value::Path(_)
-            | Value::Copied(_) => return refused(&value.type_name().to_lowercase(), "its properties"),
+            | Value::Copied(_) => return unsupported(&value.type_name().to_lowercase(), "its properties"),
         })
     }
 

@@ -36,8 +36,8 @@ fn maps(array: &StructArray) -> Decoded {
     let mut next_map = || {
         let pairs =
             columns.iter_mut().map(|(key, values)| (Arc::clone(key), values.next().unwrap_or_default()));
-        let twice = |key| ConversionError(format!("a table has two columns named `{key}`"));
-        Map::from_distinct(pairs.collect()).map(Value::from).map_err(twice)
+        let duplicate = |key| ConversionError(format!("a table has two columns named `{key}`"));
+        Map::from_distinct(pairs.collect()).map(Value::from).map_err(duplicate)
     };
     (0..array.len()).map(|_| next_map()).collect()
 }
@@ -54,21 +54,21 @@ pub fn values(array: &dyn Array) -> Decoded {
         DataType::Date32 => {
             each(&|at| Value::Date(Date { days: array.as_primitive::<Date32Type>().value(at).into() }))
         }
-        DataType::Time64(unit) => of_ticks(array, *unit, |seconds, nanoseconds| {
+        DataType::Time64(unit) => from_ticks(array, *unit, |seconds, nanoseconds| {
             let nanoseconds = seconds.saturating_mul(SECOND_NS).saturating_add(nanoseconds.into());
             Value::LocalTime(LocalTime { nanoseconds: nanoseconds as _ })
         }),
-        DataType::Timestamp(unit, None) => of_ticks(array, *unit, |seconds, nanoseconds| {
+        DataType::Timestamp(unit, None) => from_ticks(array, *unit, |seconds, nanoseconds| {
             Value::LocalDateTime(LocalDateTime { seconds, nanoseconds })
         }),
-        DataType::Timestamp(unit, Some(_)) => of_ticks(array, *unit, |seconds, nanoseconds| {
+        DataType::Timestamp(unit, Some(_)) => from_ticks(array, *unit, |seconds, nanoseconds| {
             Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone: Zone::Offset(0) }))
         }),
-        DataType::Duration(unit) => of_ticks(array, *unit, |seconds, rest| duration(0, 0, seconds, rest)),
+        DataType::Duration(unit) => from_ticks(array, *unit, |seconds, rest| duration(0, 0, seconds, rest)),
         DataType::Interval(IntervalUnit::MonthDayNano) => each(&|at| {
-            let one = array.as_primitive::<IntervalMonthDayNanoType>().value(at);
-            let (seconds, rest) = split(one.nanoseconds, SECOND_NS);
-            duration(one.months, one.days, seconds, rest)
+            let interval = array.as_primitive::<IntervalMonthDayNanoType>().value(at);
+            let (seconds, rest) = split(interval.nanoseconds, SECOND_NS);
+            duration(interval.months, interval.days, seconds, rest)
         }),
         DataType::LargeList(_) => {
             let lists = array.as_list::<i64>();
@@ -89,7 +89,7 @@ pub fn values(array: &dyn Array) -> Decoded {
 }
 
 /// Converts an array of 64-bit timestamps. `make` receives seconds and subsecond nanoseconds.
-fn of_ticks(array: &dyn Array, unit: TimeUnit, make: fn(i64, u32) -> Value) -> Vec<Value> {
+fn from_ticks(array: &dyn Array, unit: TimeUnit, make: fn(i64, u32) -> Value) -> Vec<Value> {
     let ticks_per_second = match unit {
         TimeUnit::Second => 1,
         TimeUnit::Millisecond => 1_000,

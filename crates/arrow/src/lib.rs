@@ -57,8 +57,8 @@ struct Column {
 }
 
 impl Column {
-    fn error(&self, ConversionError(why): ConversionError) -> ConversionError {
-        ConversionError(format!("column `{}` {why}", self.name))
+    fn error(&self, ConversionError(reason): ConversionError) -> ConversionError {
+        ConversionError(format!("column `{}` {reason}", self.name))
     }
 }
 
@@ -94,7 +94,7 @@ impl ArrowEncoder {
             let missing =
                 || ConversionError(format!("a type is declared for `{name}`, which is not a column"));
             let column = &mut columns[*positions.get(name.as_str()).ok_or_else(missing)?];
-            column.column_type = ColumnType::named(type_name).map_err(|why| column.error(why))?;
+            column.column_type = ColumnType::named(type_name).map_err(|reason| column.error(reason))?;
             column.is_fixed = true;
         }
         Ok(Self { columns, ..Self::default() })
@@ -118,7 +118,7 @@ impl ArrowEncoder {
             let mut to_widen = values.iter().take_while(|_| !column.is_fixed);
             let widened = to_widen.try_for_each(|value| column.column_type.widen(value, 0, &mut column.keys));
             let array = widened.and_then(|()| builder.build(&column.column_type, &values));
-            Ok((column.column_type.clone(), array.map_err(|why| column.error(why))?))
+            Ok((column.column_type.clone(), array.map_err(|reason| column.error(reason))?))
         });
         let arrays = arrays.collect::<Result<_, _>>();
         self.full.push(arrays.map(|arrays| ArrayBatch {
@@ -154,7 +154,7 @@ impl ArrowEncoder {
         for ArrayBatch { arrays, rows, cells_left } in batches {
             let mut builder = ArrayBuilder { cells_left, memory };
             let arrays = self.columns.iter().zip(&arrays).map(|(column, (narrow, array))| {
-                builder.widen(array, narrow, &column.column_type).map_err(|why| column.error(why))
+                builder.widen(array, narrow, &column.column_type).map_err(|reason| column.error(reason))
             });
             let (arrays, options) = (arrays.collect::<Result<_, _>>()?, RecordBatchOptions::new());
             let options = options.with_row_count(Some(rows));
@@ -169,7 +169,7 @@ impl ArrowEncoder {
 
 /// Returns the trailer of a failed stream. Arrow has no error message, and readers tolerate a missing end
 /// marker, so this emits a truncated message containing `text`, which every reader rejects.
-pub fn broken_end(text: &[u8]) -> Vec<u8> {
+pub fn failure_trailer(text: &[u8]) -> Vec<u8> {
     let length = i32::try_from(text.len() + 8).unwrap_or(i32::MAX);
     [&[0xff; 4], &length.to_le_bytes(), text].concat()
 }
@@ -208,6 +208,6 @@ mod tests {
         let mut encoder = ArrowEncoder::new(&["x".into()], &[]).unwrap();
         let start = encoder.encode(false, &mut OutputMemory::default()).unwrap();
         assert!(decode_table(&start).is_ok());
-        assert!(decode_table(&[start, broken_end(b"failed")].concat()).is_err());
+        assert!(decode_table(&[start, failure_trailer(b"failed")].concat()).is_err());
     }
 }

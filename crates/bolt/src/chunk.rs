@@ -28,7 +28,7 @@ pub struct Dechunker {
     assembled: Vec<u8>,
     in_message: bool,
     /// Bytes at the front of `received` that belong to the last returned message.
-    handed_out: usize,
+    consumed: usize,
     /// The buffer space that is reserved for the next read, or 0 before the first one.
     read_bytes: usize,
 }
@@ -46,7 +46,7 @@ impl Dechunker {
 
     /// Returns the buffer with capacity for a large read. Otherwise it might fit only one of several pending
     /// messages.
-    pub fn roomy_buffer(&mut self) -> &mut BytesMut {
+    pub fn reserve_buffer(&mut self) -> &mut BytesMut {
         self.release();
         let (len, free) = (self.received.len(), self.received.capacity() - self.received.len());
         if free == 0 || self.read_bytes == 0 {
@@ -60,7 +60,7 @@ impl Dechunker {
 
     /// Returns the number of received bytes not yet returned as a message.
     pub fn pending_bytes(&self) -> usize {
-        self.received.len() - self.handed_out + self.assembled.len()
+        self.received.len() - self.consumed + self.assembled.len()
     }
 
     /// Returns the next complete message, or None if more bytes must arrive first.
@@ -92,7 +92,7 @@ impl Dechunker {
                     return Ok(None);
                 }
             } else if !self.in_message && rest[length..length + 2] == [0, 0] {
-                self.handed_out = length + 4;
+                self.consumed = length + 4;
                 return Ok(Some(&self.received[2..2 + length]));
             }
             self.in_message = true;
@@ -102,9 +102,9 @@ impl Dechunker {
     }
 
     fn release(&mut self) {
-        if self.handed_out > 0 {
-            self.received.advance(self.handed_out);
-            self.handed_out = 0;
+        if self.consumed > 0 {
+            self.received.advance(self.consumed);
+            self.consumed = 0;
         }
     }
 
@@ -176,7 +176,8 @@ mod tests {
         let mut found = Vec::new();
         for part in stream.chunks(piece) {
             dechunker.buffer().extend_from_slice(part);
-            while let Some(message) = dechunker.next_message(1 << 20).expect("no message here is too long") {
+            while let Some(message) = dechunker.next_message(1 << 20).expect("message within the size limit")
+            {
                 found.push(message.to_vec());
             }
         }
@@ -184,12 +185,12 @@ mod tests {
     }
 
     #[test]
-    fn messages_at_the_edges_of_a_chunk_survive() {
+    fn messages_round_trip_at_chunk_boundaries() {
         for length in [1usize, 2, 65_534, 65_535, 65_536, 65_537, 131_070, 131_071, 200_000] {
             let body: Vec<u8> = (0..length).map(|i| (i % 251) as u8).collect();
             let stream = framed(&body);
             let chunks = length.div_ceil(CHUNK_BYTES_MAX);
-            assert_eq!(stream.len(), length + 2 * chunks + 2, "one header per chunk and the end mark");
+            assert_eq!(stream.len(), length + 2 * chunks + 2, "one header per chunk plus the end marker");
             assert_eq!(messages(&stream, usize::MAX), std::slice::from_ref(&body));
             assert_eq!(messages(&stream, 1000), [body]);
         }
@@ -209,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_may_have_the_greatest_length_and_no_more() {
+    fn message_size_limit_is_inclusive() {
         for (length, fits) in [(99, true), (100, true), (101, false)] {
             let mut dechunker = Dechunker::new();
             dechunker.buffer().extend_from_slice(&framed(&vec![7; length]));

@@ -37,7 +37,7 @@ pub enum ClientKind {
 }
 
 /// Detects the client's protocol from its first four bytes.
-pub fn caller(first: [u8; 4]) -> ClientKind {
+pub fn detect_protocol(first: [u8; 4]) -> ClientKind {
     match &first {
         bytes if *bytes == MAGIC => ClientKind::Bolt,
         [0x16, 0x03, ..] => ClientKind::Tls,
@@ -103,10 +103,10 @@ impl Varint {
 }
 
 /// Encodes a client handshake proposing up to four versions, in order of preference.
-pub fn proposal_of(versions: &[Version]) -> [u8; 20] {
+pub fn encode_proposals(versions: &[Version]) -> [u8; 20] {
     let mut bytes = [0; 20];
     let words = std::iter::once(MAGIC).chain(versions.iter().copied().map(confirmation));
-    bytes.as_chunks_mut().0.iter_mut().zip(words).for_each(|(place, word)| *place = word);
+    bytes.as_chunks_mut().0.iter_mut().zip(words).for_each(|(position, word)| *position = word);
     bytes
 }
 
@@ -164,11 +164,11 @@ mod tests {
     }
 
     #[test]
-    fn strangers_are_recognised() {
-        assert_eq!(caller(*b"GET "), ClientKind::Http);
-        assert_eq!(caller([0x16, 3, 1, 2]), ClientKind::Tls);
-        assert_eq!(caller([0; 4]), ClientKind::Unknown);
-        assert_eq!(caller(MAGIC), ClientKind::Bolt);
+    fn other_protocols_are_detected() {
+        assert_eq!(detect_protocol(*b"GET "), ClientKind::Http);
+        assert_eq!(detect_protocol([0x16, 3, 1, 2]), ClientKind::Tls);
+        assert_eq!(detect_protocol([0; 4]), ClientKind::Unknown);
+        assert_eq!(detect_protocol(MAGIC), ClientKind::Bolt);
     }
 
     #[test]

@@ -23,14 +23,14 @@ pub const RESULT_NESTING_DEPTH_MAX: usize = 256;
 
 /// Maximum nesting depth of summaries and other server messages. A plan takes two levels for each of at most
 /// 250 operators.
-pub const ANSWER_NESTING_DEPTH_MAX: usize = 512;
+pub const RESPONSE_NESTING_DEPTH_MAX: usize = 512;
 
 /// How many bytes a forwarding member may add to a client's message.
 pub const FORWARD_BYTES_MAX: usize = 64 * 1024;
 
 /// The largest message that a client accepts from a server, in bytes. The limit is high because the client
 /// trusts the server, and one record may be as large as the memory that a query may use.
-pub const ANSWER_BYTES_MAX: usize = 1024 * 1024 * 1024;
+pub const RESPONSE_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
 /// The longest query text, in bytes. Neo4j has no such limit. With this one, compiling a query takes a few
 /// hundred megabytes at most.
@@ -63,7 +63,7 @@ pub const WEB_MESSAGE_BYTES_MAX: usize = 64 * 1024;
 pub const WEB_READ_BUFFER_BYTES: usize = 8 * 1024;
 
 /// Yield to other connections after this many messages without payload.
-pub const WEB_MESSAGES_AT_ONCE: usize = 64;
+pub const WEB_MESSAGES_PER_POLL: usize = 64;
 
 /// The time limit from accepting a connection to the end of the handshake.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -83,7 +83,7 @@ pub const LINGER_BYTES_MAX: usize = 64 * 1024 * 1024;
 pub const LINGER_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// A connection yields to others after running requests for this long.
-pub const TURN_TIME_MAX: Duration = Duration::from_millis(1);
+pub const TIME_SLICE: Duration = Duration::from_millis(1);
 
 /// Maximum number of queued statements announced to the backend in advance.
 pub const ANNOUNCED_MAX: usize = 256;

@@ -116,7 +116,7 @@ pub enum Verdict {
     /// Send IGNORED.
     Ignore,
     /// Send FAILURE and close.
-    Refuse,
+    Reject,
 }
 
 /// Returns what the server does with a request in a state.
@@ -131,9 +131,9 @@ pub fn verdict(state: ConnectionState, kind: RequestKind) -> Verdict {
         (Streaming, Pull | Discard) => Verdict::Execute,
         (TxReady, Run | Commit | Rollback) => Verdict::Execute,
         (TxStreaming, Run | Pull | Discard | Rollback) => Verdict::Execute,
-        (Failed, Hello) => Verdict::Refuse,
+        (Failed, Hello) => Verdict::Reject,
         (Failed, _) => Verdict::Ignore,
-        _ => Verdict::Refuse,
+        _ => Verdict::Reject,
     }
 }
 

@@ -246,7 +246,7 @@ impl ExecError {
     }
 
     /// The process-wide memory budget is exhausted. Retryable.
-    pub fn shared_memory_used(bytes_max: u64) -> Self {
+    pub fn shared_memory_exhausted(bytes_max: u64) -> Self {
         let message = format!(
             "The graph and the running statements together need more memory than limits.memory_bytes_max \
              ({bytes_max} bytes). This statement had no effect. Retry under lower load, or raise the limit."

@@ -4,7 +4,7 @@ use samyama_graph::Value;
 
 use crate::expression::Memory;
 use crate::expression::functions::temporal::{pattern, zone};
-use crate::expression::functions::{json, temporal_of_text, to_text};
+use crate::expression::functions::{json, parse_temporal, to_text};
 use crate::expression::pattern::{Matching, compile};
 use crate::expression::pattern_subject::Subject;
 use crate::operators::csv;
@@ -28,7 +28,7 @@ pub fn date_pattern(text: &str) {
     let instant_ms = pattern::parse(text, format, &zone, 0).ok().or_else(|| text.parse().ok());
     drop(pattern::format(instant_ms.unwrap_or(0), format, &zone));
     for type_name in ["date", "localtime", "time", "localdatetime", "datetime", "duration"] {
-        drop(temporal_of_text(type_name, text, None).map(|value| to_text(&value)));
+        drop(parse_temporal(type_name, text, None).map(|value| to_text(&value)));
     }
 }
 

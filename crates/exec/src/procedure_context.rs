@@ -37,8 +37,8 @@ impl RowCursor for QueryCursor {
 }
 
 impl<'a> CallContext<'_, 'a> {
-    fn failed(&self, why: &str) -> ExecError {
-        ExecError::call_failed("procedure", &self.declaration.name, why)
+    fn failed(&self, reason: &str) -> ExecError {
+        ExecError::call_failed("procedure", &self.declaration.name, reason)
     }
 
     /// Returns the context for modifying the graph.
@@ -52,7 +52,7 @@ impl<'a> CallContext<'_, 'a> {
 
     /// Returns why the procedure may not run a plan. The caller was planned according to the declared mode
     /// and may run on a follower.
-    fn objection_to(&self, plan: &Plan) -> Option<&'static str> {
+    fn rejection_reason(&self, plan: &Plan) -> Option<&'static str> {
         if plan.kind() != PlanKind::Read && !self.declaration.mode.may_write() {
             Some("its query may only read: move the write to the outer query")
         } else if plan.is_batched() {
@@ -79,7 +79,7 @@ impl ProcedureContext for CallContext<'_, '_> {
     }
 
     fn is_yielded(&self, column: &str) -> bool {
-        self.yielded.is_none_or(|columns| columns.iter().any(|one| **one == *column))
+        self.yielded.is_none_or(|columns| columns.iter().any(|name| **name == *column))
     }
 
     fn graph_for(&self, read: Read) -> &Graph {
@@ -200,7 +200,7 @@ impl ProcedureContext for CallContext<'_, '_> {
             self.declaration.is_built_in_query
                 && matches!(requirement.action, Action::Execute | Action::ExecuteFunction)
         })?;
-        self.objection_to(&query.plan).map_or(Ok(query), |why| Err(self.failed(why)))
+        self.rejection_reason(&query.plan).map_or(Ok(query), |reason| Err(self.failed(reason)))
     }
 
     fn query(&mut self, query: &CompiledText) -> Result<Box<dyn RowCursor>, ExecError> {

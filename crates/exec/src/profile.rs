@@ -7,7 +7,7 @@ use samyama_graph::Value;
 
 use crate::expression::Context;
 use crate::expression::statement::ProfileEntry;
-use crate::plan::{More, Operator, runtime_name};
+use crate::plan::{Operator, ProfileFields, runtime_name};
 use crate::{ExecError, Plan};
 
 impl Context<'_> {
@@ -100,6 +100,6 @@ pub(crate) fn describe(plan: &Plan, rows: u64, has_columns: bool, context: &Cont
             integer("pageCacheMisses", 0),
             (Arc::from("pageCacheHitRatio"), Value::Float(0.0)),
         ];
-        More { entries, arguments }
+        ProfileFields { entries, arguments }
     })
 }

@@ -12,7 +12,7 @@ use crate::limits::QUICK_OPERAND_PARTS_MAX;
 /// A row of at most this size has too few entities to be worth the lookups, unless they have to be unpacked.
 const SMALL_ROW_BYTES: usize = 4 * size_of::<Value>();
 /// Below this size, a row's entities fit in the connection's existing buffer.
-const ENTITY_BYTES_FREE: usize = 64 << 10;
+const UNTRACKED_ENTITY_BYTES: usize = 64 << 10;
 
 /// Estimates the memory a row needs until it is sent.
 ///
@@ -31,14 +31,14 @@ pub(crate) fn row_bytes<'v>(
     }
     let is_cheap = |value: &Value| match value {
         Value::List(_) | Value::Path(_) => false,
-        other => context.graph().unpacked_bytes(other) <= ENTITY_BYTES_FREE,
+        other => context.graph().unpacked_bytes(other) <= UNTRACKED_ENTITY_BYTES,
     };
     if bytes <= SMALL_ROW_BYTES && row.clone().all(is_cheap) {
         return Ok(bytes);
     }
     context.move_to_pool_if(|| bytes > QUICK_OPERAND_PARTS_MAX * size_of::<Value>())?;
     match entity_bytes(row, context.graph(), context.limits.memory_bytes_max) {
-        ..=ENTITY_BYTES_FREE => Ok(bytes),
+        ..=UNTRACKED_ENTITY_BYTES => Ok(bytes),
         entities => context.memory.ensure(entities).map(|()| bytes + entities),
     }
 }

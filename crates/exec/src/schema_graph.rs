@@ -56,9 +56,9 @@ pub fn node_properties(graph: &Graph, label: LabelId) -> Properties {
         let keys: Vec<_> = index.keys.iter().map(|key| graph.property_key_name(*key).as_ref()).collect();
         Value::from(keys.join(","))
     };
-    let indexes: Vec<_> = graph.indexes_on(entity).filter(|one| one.entity == entity).map(keys).collect();
+    let indexes: Vec<_> = graph.indexes_on(entity).filter(|index| index.entity == entity).map(keys).collect();
     let constraints: Vec<_> =
-        graph.constraints_on(entity).map(|one| Value::String(Arc::clone(&one.name))).collect();
+        graph.constraints_on(entity).map(|constraint| Value::String(Arc::clone(&constraint.name))).collect();
     let mut properties = vec![
         (Arc::from("name"), Value::String(Arc::clone(graph.label_name(label)))),
         (Arc::from("indexes"), indexes.into()),

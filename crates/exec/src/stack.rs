@@ -12,7 +12,7 @@ const LEAF_BYTES: usize = if cfg!(debug_assertions) { 4 << 20 } else { 1 << 20 }
 
 /// Runs `work`, which recurses at most `levels` levels deep, with enough stack.
 #[inline]
-pub(crate) fn with_room<T>(levels: usize, work: impl FnOnce() -> T) -> T {
+pub(crate) fn ensure_stack<T>(levels: usize, work: impl FnOnce() -> T) -> T {
     let bytes = levels * LEVEL_BYTES + LEAF_BYTES;
     // The surplus is only address space. It saves nested calls from allocating another stack for each row.
     stacker::maybe_grow(bytes, 2 * bytes, work)

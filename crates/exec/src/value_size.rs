@@ -16,7 +16,9 @@ pub fn value_bytes(value: &Value) -> usize {
         Value::List(items) => 40 + items.iter().map(value_bytes).sum::<usize>(),
         Value::Map(map) => 40 + map_bytes(map),
         Value::Path(path) => 48 + path.steps.len() * size_of::<samyama_graph::PathStep>(),
-        Value::VirtualRelationship(one) => 120 + one.type_name.len() + map_bytes(&one.properties),
+        Value::VirtualRelationship(relationship) => {
+            120 + relationship.type_name.len() + map_bytes(&relationship.properties)
+        }
         Value::Copied(copied) => copied_bytes(copied),
         Value::DateTime(_) | Value::Duration(_) | Value::Point(_) => 56,
         _ => 0,
@@ -93,7 +95,7 @@ fn visit(value: &Value, levels: usize, parts_left: &mut usize) -> Result<(), Exe
         Value::Vector(vector) => return count(vector.bytes().len() / size_of::<Value>(), parts_left),
         Value::Path(path) => return count(path.steps.len(), parts_left),
         Value::Map(map) => map,
-        Value::VirtualRelationship(one) => &one.properties,
+        Value::VirtualRelationship(relationship) => &relationship.properties,
         Value::Copied(copied) => return visit_copied(copied, levels, parts_left),
         _ => return Ok(()),
     };
@@ -107,7 +109,7 @@ fn visit_copied(copied: &Copied, levels: usize, parts_left: &mut usize) -> Resul
             return parts.iter().try_for_each(|part| visit_copied(part, levels, parts_left));
         }
         Copied::Node(node) => (node.labels.len(), &node.properties),
-        Copied::Relationship(one) => (1, &one.properties),
+        Copied::Relationship(relationship) => (1, &relationship.properties),
     };
     count(names, parts_left)?;
     visit(&Value::Map(Arc::clone(properties)), levels, parts_left)

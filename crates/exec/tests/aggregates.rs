@@ -30,7 +30,7 @@ fn integers(values: &[i64]) -> Vec<Value> {
 }
 
 #[test]
-fn nothing_gives_the_neutral_value() {
+fn empty_input_yields_the_identity() {
     for (function, expected) in [
         (F::Count, "0"),
         (F::Sum, "0"),
@@ -41,7 +41,7 @@ fn nothing_gives_the_neutral_value() {
         (F::StDev, "null"),
         (F::StDevP, "null"),
     ] {
-        assert_eq!(aggregate(function, false, &[], None), expected, "{function:?} of nothing");
+        assert_eq!(aggregate(function, false, &[], None), expected, "{function:?} of empty input");
         assert_eq!(aggregate(function, true, &[Value::Null], None), expected, "{function:?} of null");
     }
     assert_eq!(aggregate(F::PercentileDisc, false, &[], Some(0.5)), "null");
@@ -72,7 +72,7 @@ fn distinct_is_by_equivalence() {
 }
 
 #[test]
-fn extremes_are_by_orderability() {
+fn min_and_max_use_orderability() {
     let rows = [Value::from("a"), Value::Integer(1), Value::from(Vec::new()), Value::Float(0.5)];
     assert_eq!(aggregate(F::Min, false, &rows, None), "[]");
     assert_eq!(aggregate(F::Max, false, &rows, None), "1");

@@ -237,7 +237,7 @@ fn entities_have_properties_labels_and_types() {
 
 /// Expressions must see tokens created during the statement, and handle deleted entities correctly.
 #[test]
-fn a_draft_that_changes_is_followed() {
+fn expressions_see_draft_changes() {
     let mut draft = Draft::new(&graph());
     let parameters = Parameters::default();
     let mut context = context(Access::Write(&mut draft), &parameters);
@@ -246,7 +246,7 @@ fn a_draft_that_changes_is_followed() {
     let apply =
         |context: &mut samyama_exec::expression::Context<'_>, effect: Effect| match &mut context.access {
             Access::Write(draft) => draft.apply(&effect).unwrap(),
-            Access::Read(_) => unreachable!("the context writes"),
+            Access::Read(_) => unreachable!("the context is writable"),
         };
     apply(&mut context, Effect::CreateToken { kind: TokenKind::PropertyKey, id: 1, name: Arc::from("late") });
     let key = samyama_graph::KeyId(1);
@@ -292,7 +292,7 @@ fn parameters_are_bound_when_compiled() {
 }
 
 #[test]
-fn what_would_not_fit_is_refused_before_it_is_allocated() {
+fn oversized_values_are_rejected_before_allocation() {
     let view = graph();
     let parameters = Parameters::default();
     let limits = Limits { memory_bytes_max: 1 << 20, deadline: None, budget: None };
@@ -342,8 +342,8 @@ fn what_would_not_fit_is_refused_before_it_is_allocated() {
     assert_eq!(evaluate_in(&long, &mut context).unwrap_err().error_type, "Terminated");
 }
 
-struct FixedAnswer(i64);
-impl RowSubplan for FixedAnswer {
+struct FixedResult(i64);
+impl RowSubplan for FixedResult {
     fn run(
         &mut self,
         row: &mut [Value],
@@ -373,7 +373,7 @@ fn subplans_are_run_by_number() {
     }
     .compile(&expression)
     .unwrap();
-    context.subplans.push(Some(Box::new(FixedAnswer(0))));
+    context.subplans.push(Some(Box::new(FixedResult(0))));
     let mut row = [Value::Integer(9)];
     for turn in ["[9, 1]", "[9, 2]"] {
         let value = compiled.evaluate(&mut row, &mut context).unwrap();

@@ -152,7 +152,7 @@ fn points() {
 
 /// Returns edge cases for every type, including values that only a client or an old file can supply, and
 /// multibyte strings.
-fn nasty_values() -> Vec<E> {
+fn edge_case_values() -> Vec<E> {
     let value = |value: Value| E::Literal { value };
     let zoned = |seconds, offset| {
         let zone = Zone::Offset(offset);
@@ -202,7 +202,7 @@ fn nasty_values() -> Vec<E> {
 /// arguments, except those that handle null themselves.
 #[test]
 fn every_function_survives_every_type() {
-    let values = nasty_values();
+    let values = edge_case_values();
     let (view, parameters) = (graph(), Parameters::default());
     let mut context = context(Access::Read(&view), &parameters);
     for (name, arity) in all() {
@@ -231,7 +231,7 @@ fn every_function_survives_every_type() {
 /// Evaluates every operator, index access and slice with operands of every type; none may panic.
 #[test]
 fn every_operator_survives_every_type() {
-    let values = nasty_values();
+    let values = edge_case_values();
     let (view, parameters) = (graph(), Parameters::default());
     let mut context = context(Access::Read(&view), &parameters);
     let mut evaluate = |expression: &E| drop(evaluate_in(expression, &mut context));
@@ -245,9 +245,9 @@ fn every_operator_survives_every_type() {
             for operator in [C::Equal, C::Less, C::GreaterOrEqual] {
                 evaluate(&compare(a.clone(), operator, b.clone()));
             }
-            let (one, other) = (Box::new(a.clone()), Box::new(b.clone()));
-            evaluate(&E::Index { container: one.clone(), index: other.clone() });
-            evaluate(&E::Slice { list: one, start: Some(other), end: None });
+            let (left, right) = (Box::new(a.clone()), Box::new(b.clone()));
+            evaluate(&E::Index { container: left.clone(), index: right.clone() });
+            evaluate(&E::Slice { list: left, start: Some(right), end: None });
         }
     }
 }
@@ -255,7 +255,7 @@ fn every_operator_survives_every_type() {
 /// Replaces or inserts characters, including multibyte ones, at every position of parsed strings. No function
 /// may panic.
 #[test]
-fn no_text_is_cut_inside_a_character() {
+fn parsers_respect_character_boundaries() {
     let texts = [
         "2015-07-21T21:40:32.142+01:00[Europe/London]",
         "20150721T214032,142-0100",
@@ -297,7 +297,7 @@ fn no_text_is_cut_inside_a_character() {
 }
 
 #[test]
-fn random_numbers_are_the_statements_own_sequence() {
+fn random_numbers_follow_the_statement_seed() {
     let view = graph();
     let parameters = Parameters::default();
     let draw = || {
@@ -308,7 +308,7 @@ fn random_numbers_are_the_statements_own_sequence() {
     assert_eq!(draw(), draw(), "the same seed gives the same numbers");
     let text = draw();
     let parts: Vec<&str> = text.trim_matches(['[', ']']).split(", ").collect();
-    assert_ne!(parts[0], parts[1], "each evaluation clock_and_seed anew");
+    assert_ne!(parts[0], parts[1], "each evaluation draws a new number");
     let uuid = parts[2].trim_matches('\'');
     assert_eq!((uuid.len(), &uuid[14..15]), (36, "4"));
     assert!(matches!(&uuid[19..20], "8" | "9" | "a" | "b"), "{uuid}");
@@ -317,7 +317,7 @@ fn random_numbers_are_the_statements_own_sequence() {
 #[test]
 fn element_ids_name_kind_and_database() {
     let Some(Value::String(text)) = element_id(&Value::Node(NodeId(7)), "uuid") else {
-        panic!("a node has one")
+        panic!("a node has an element id")
     };
     assert_eq!(&*text, "4:uuid:7");
 }

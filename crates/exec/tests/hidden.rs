@@ -28,7 +28,7 @@ const ABOUT: KeyId = KeyId(2);
 const VECTOR: KeyId = KeyId(3);
 
 fn apply(draft: &mut Draft, effects: impl IntoIterator<Item = Effect>) {
-    effects.into_iter().for_each(|effect| draft.apply(&effect).expect("it fits the graph"));
+    effects.into_iter().for_each(|effect| draft.apply(&effect).expect("valid effect"));
 }
 
 fn index(id: u32, name: &str, key: KeyId, kind: IndexKind) -> Effect {
@@ -95,7 +95,7 @@ fn rights() -> Arc<Rights> {
 }
 
 /// Returns the graph with the hidden data removed.
-fn without_the_hidden(whole: &Draft) -> View {
+fn without_hidden_data(whole: &Draft) -> View {
     let mut left = whole.clone();
     apply(&mut left, [1, 2, 3].map(|id| Effect::DeleteRelationship { id: RelationshipId(id) }));
     apply(&mut left, [Effect::DeleteNode { id: NodeId(2) }]);
@@ -109,7 +109,7 @@ fn queries() -> Vec<(&'static str, Plan)> {
     let plans = include_str!("fixtures/hidden.plans").lines().map(|line| {
         let byte = |at| u8::from_str_radix(&line[at..at + 2], 16).expect("hexadecimal digits");
         let bytes: Vec<u8> = (0..line.len()).step_by(2).map(byte).collect();
-        Plan::decode(&bytes).expect("a plan of today")
+        Plan::decode(&bytes).expect("the fixture plan is up to date")
     });
     include_str!("fixtures/hidden.cypher").lines().zip(plans).collect()
 }
@@ -152,11 +152,11 @@ fn run(plan: &Plan, access: Access<'_>) -> Result<Vec<String>, ExecError> {
 }
 
 #[test]
-fn a_user_gets_the_answers_of_a_graph_without_the_hidden() {
+fn restricted_results_match_a_graph_without_hidden_data() {
     let mut draft = graph();
     let rights = rights();
-    let (whole, left) = (draft.view(), without_the_hidden(&draft));
-    let seen = whole.seen_by(&rights);
+    let (whole, left) = (draft.view(), without_hidden_data(&draft));
+    let seen = whole.restricted_to(&rights);
     let mut same = BTreeSet::new();
     for (text, plan) in queries() {
         if text.contains("CREATE") || text.contains(" SET ") || text.contains("DELETE") {
@@ -174,12 +174,12 @@ fn a_user_gets_the_answers_of_a_graph_without_the_hidden() {
     assert_eq!(
         same,
         BTreeSet::new(),
-        "these queries show nothing, because the hidden does not matter to them"
+        "these queries prove nothing, because they do not depend on hidden data"
     );
 }
 
 #[test]
-fn a_user_changes_what_the_privileges_allow_and_errors_tell_nothing_more() {
+fn writes_obey_privileges_and_errors_leak_nothing() {
     let answers: Vec<_> = queries()
         .into_iter()
         .filter(|(text, _)| text.contains("CREATE") || text.contains(" SET ") || text.contains("DELETE"))
@@ -187,21 +187,21 @@ fn a_user_changes_what_the_privileges_allow_and_errors_tell_nothing_more() {
             let mut draft = graph();
             let rights = rights();
             draft.act_for(Some(&rights));
-            let answer = match run(&plan, Access::Write(&mut draft)) {
+            let response = match run(&plan, Access::Write(&mut draft)) {
                 Ok(rows) if rows.is_empty() => "no rows".into(),
                 Ok(rows) => rows.join("; "),
                 Err(error) => format!("{}: {error}", error.code.rsplit('.').next().unwrap_or_default()),
             };
-            format!("{text}\n    {answer}")
+            format!("{text}\n    {response}")
         })
         .collect();
     let expected = include_str!("fixtures/hidden_changes.txt").trim_end();
-    assert_eq!(answers.join("\n"), expected, "if this is intended, write it into hidden_changes.txt");
+    assert_eq!(answers.join("\n"), expected, "if this is intended, update hidden_changes.txt");
 }
 
 /// A uniqueness constraint holds for hidden nodes, too. Its error does not show them.
 #[test]
-fn a_broken_constraint_does_not_show_the_hidden_node() {
+fn a_constraint_violation_does_not_reveal_the_hidden_node() {
     let mut draft = graph();
     let entity = EntityKind::Node(PERSON);
     let index = IndexDefinition {
@@ -218,14 +218,14 @@ fn a_broken_constraint_does_not_show_the_hidden_node() {
     apply(&mut draft, [Effect::CreateConstraint { constraint, index: Some(index) }]);
     let rights = rights();
     let (_, plan) =
-        queries().into_iter().find(|(text, _)| text.contains("'Eve'}) RETURN")).expect("it is there");
+        queries().into_iter().find(|(text, _)| text.contains("'Eve'}) RETURN")).expect("the entity exists");
     assert_eq!(run(&plan, Access::Write(&mut draft)).expect("a read"), ["2"]);
     draft.act_for(Some(&rights));
     assert_eq!(run(&plan, Access::Write(&mut draft)).expect("a read"), [] as [&str; 0]);
     let (_, create) = queries()
         .into_iter()
         .find(|(text, _)| text.starts_with("CREATE (n:Person {name: 'Eve'})"))
-        .expect("it is there");
+        .expect("the entity exists");
     let error = run(&create, Access::Write(&mut draft)).expect_err("the name is in use");
     assert_eq!(error.message, "Constraint `unique` requires unique values, and these are already in use");
 }

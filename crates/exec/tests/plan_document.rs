@@ -15,9 +15,9 @@ fn every_kind() -> Vec<u8> {
 /// Returns the sample document with one occurrence of `from` replaced by `to`, which
 /// must have the same length.
 fn replaced(from: &[u8], to: &[u8]) -> Vec<u8> {
-    assert_eq!(from.len(), to.len(), "the document's lengths must stay true");
+    assert_eq!(from.len(), to.len(), "the replacement must have the same length");
     let mut bytes = every_kind();
-    let at = bytes.windows(from.len()).position(|w| w == from).expect("the sample holds the text");
+    let at = bytes.windows(from.len()).position(|w| w == from).expect("the sample contains the string");
     bytes[at..at + to.len()].copy_from_slice(to);
     bytes
 }
@@ -34,9 +34,9 @@ fn every_kind_is_read() {
     assert_eq!(&*plan.parameters()[0], "name");
     assert_eq!(plan.notifications()[0].offset, 3);
     let Operator::Projection(projection) = &plan.root().input else {
-        panic!("a projection stands below the root")
+        panic!("expected a projection below the root")
     };
-    let Operator::Union(union) = &projection.input else { panic!("a union stands below the projection") };
+    let Operator::Union(union) = &projection.input else { panic!("expected a union below the projection") };
     assert_eq!(union.inputs[1].info().rows, 2.5);
     assert_eq!(&*union.inputs[1].info().details, "details");
     assert_eq!(union.inputs.last().unwrap().name(), "DropConstraint");
@@ -46,7 +46,7 @@ fn every_kind_is_read() {
 fn literals_keep_type_and_value() {
     let plan = Plan::decode(&every_kind()).unwrap();
     let Operator::Projection(projection) = &plan.root().input else {
-        panic!("a projection stands below the root")
+        panic!("expected a projection below the root")
     };
     let literals: Vec<&Value> = projection
         .expressions
@@ -74,7 +74,7 @@ fn describe_shows_every_operator() {
 }
 
 #[test]
-fn refusals_name_what_is_wrong() {
+fn decode_errors_name_the_cause() {
     let message = |bytes: &[u8]| Plan::decode(bytes).unwrap_err().message;
     let operator = message(&replaced(b"OptionalApply", b"OptionalAppli"));
     assert!(operator.contains("OptionalAppli"), "{operator}");
@@ -87,7 +87,7 @@ fn refusals_name_what_is_wrong() {
 }
 
 #[test]
-fn a_plan_that_says_it_reads_may_not_write() {
+fn a_read_only_plan_may_not_write() {
     let mut bytes = every_kind();
     let at = bytes.windows(8).position(|w| w == b"\xa4kind\xa2rw").expect("the plan's kind");
     bytes.splice(at..at + 8, *b"\xa4kind\xa1r");
@@ -99,12 +99,12 @@ fn a_plan_that_says_it_reads_may_not_write() {
 fn no_prefix_and_no_flipped_byte_panics() {
     let bytes = every_kind();
     for end in (0..bytes.len()).step_by(5) {
-        assert!(Plan::decode(&bytes[..end]).is_err(), "a plan cut at byte {end} was read");
+        assert!(Plan::decode(&bytes[..end]).is_err(), "a plan truncated at byte {end} was accepted");
     }
     for at in (0..bytes.len()).step_by(5) {
-        let mut damaged = bytes.clone();
-        damaged[at] ^= 0x81;
-        let _ = Plan::decode(&damaged);
+        let mut corrupt = bytes.clone();
+        corrupt[at] ^= 0x81;
+        let _ = Plan::decode(&corrupt);
     }
 }
 

@@ -77,15 +77,15 @@ proptest! {
     }
 
     #[test]
-    fn comparisons_fit_together(a in value(), b in value()) {
-        let ask = |left: &Value, operator: C, right: &Value| text(&compare(constant(left), operator, constant(right)));
-        prop_assert_eq!(ask(&a, C::Less, &b), ask(&b, C::Greater, &a));
-        prop_assert_eq!(ask(&a, C::LessOrEqual, &b), ask(&b, C::GreaterOrEqual, &a));
-        if ask(&a, C::Less, &b) == "true" {
-            prop_assert_eq!(ask(&a, C::LessOrEqual, &b), "true");
-            prop_assert_eq!(ask(&a, C::GreaterOrEqual, &b), "false");
+    fn comparisons_are_consistent(a in value(), b in value()) {
+        let send_query = |left: &Value, operator: C, right: &Value| text(&compare(constant(left), operator, constant(right)));
+        prop_assert_eq!(send_query(&a, C::Less, &b), send_query(&b, C::Greater, &a));
+        prop_assert_eq!(send_query(&a, C::LessOrEqual, &b), send_query(&b, C::GreaterOrEqual, &a));
+        if send_query(&a, C::Less, &b) == "true" {
+            prop_assert_eq!(send_query(&a, C::LessOrEqual, &b), "true");
+            prop_assert_eq!(send_query(&a, C::GreaterOrEqual, &b), "false");
         }
-        let (equal, different) = (ask(&a, C::Equal, &b), ask(&a, C::NotEqual, &b));
+        let (equal, different) = (send_query(&a, C::Equal, &b), send_query(&a, C::NotEqual, &b));
         prop_assert!(matches!((&*equal, &*different), ("true", "false") | ("false", "true") | ("null", "null")));
     }
 
@@ -116,7 +116,7 @@ proptest! {
 
     /// Durations round-trip through strings.
     #[test]
-    fn durations_survive_their_text(months in any::<i32>(), days in any::<i32>(), seconds in any::<i32>(), ns in 0..1_000_000_000_i32) {
+    fn durations_round_trip_through_strings(months in any::<i32>(), days in any::<i32>(), seconds in any::<i32>(), ns in 0..1_000_000_000_i32) {
         let duration = Duration { months: months.into(), days: days.into(), seconds: seconds.into(), nanoseconds: ns };
         let original = Value::Duration(Arc::new(duration));
         let again = evaluate(&call("duration", [call("tostring", [constant(&original)])])).unwrap();
@@ -125,7 +125,7 @@ proptest! {
 
     /// Dates round-trip through strings, and `a + between(a, b) = b`.
     #[test]
-    fn dates_survive_their_text_and_their_difference(a in -400_000_000_i64..400_000_000, b in -400_000_000_i64..400_000_000) {
+    fn dates_round_trip_through_strings_and_differences(a in -400_000_000_i64..400_000_000, b in -400_000_000_i64..400_000_000) {
         let date = |days| Value::Date(samyama_graph::Date { days });
         let again = evaluate(&call("date", [call("tostring", [constant(&date(a))])])).unwrap();
         prop_assert!(equivalent(&date(a), &again));

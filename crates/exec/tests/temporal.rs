@@ -11,7 +11,7 @@ fn of(name: &str, text: &str) -> E {
 }
 
 #[test]
-fn texts_are_read_and_written() {
+fn parsing_and_formatting() {
     for (name, text, expected) in [
         ("date", "2015-07-21", "2015-07-21"),
         ("date", "2015-7-1", "2015-07-01"),
@@ -63,30 +63,30 @@ fn text_of(expression: &E) -> String {
 }
 
 #[test]
-fn what_does_not_exist_is_refused() {
-    const UNREADABLE: &str = "SyntaxError: InvalidArgumentValue";
+fn invalid_values_are_rejected() {
+    const PARSE_ERROR: &str = "SyntaxError: InvalidArgumentValue";
     const OUT_OF_RANGE: &str = "ArgumentError: InvalidArgumentValue";
     for (name, bad, error) in [
-        ("date", "2015-02-29", UNREADABLE),
-        ("date", "2015-13-01", UNREADABLE),
-        ("date", "2015-W54", UNREADABLE),
-        ("date", "2015-366", UNREADABLE),
-        ("date", "+1000000000-01-01", UNREADABLE),
-        ("date", "", UNREADABLE),
-        ("date", "é015-01-01", UNREADABLE),
-        ("localtime", "24:00", UNREADABLE),
-        ("localtime", "12:60", UNREADABLE),
-        ("localtime", "1é2", UNREADABLE),
-        ("localtime", "12:00Z", UNREADABLE),
+        ("date", "2015-02-29", PARSE_ERROR),
+        ("date", "2015-13-01", PARSE_ERROR),
+        ("date", "2015-W54", PARSE_ERROR),
+        ("date", "2015-366", PARSE_ERROR),
+        ("date", "+1000000000-01-01", PARSE_ERROR),
+        ("date", "", PARSE_ERROR),
+        ("date", "é015-01-01", PARSE_ERROR),
+        ("localtime", "24:00", PARSE_ERROR),
+        ("localtime", "12:60", PARSE_ERROR),
+        ("localtime", "1é2", PARSE_ERROR),
+        ("localtime", "12:00Z", PARSE_ERROR),
         ("time", "12:00+19:00", OUT_OF_RANGE),
         ("time", "12:00[Europe/London]", OUT_OF_RANGE),
         ("datetime", "2015-07-21T21:40[Nowhere/Land]", OUT_OF_RANGE),
         ("datetime", "2015-07-21T21:40+05:00[Europe/London]", OUT_OF_RANGE),
-        ("duration", "P", UNREADABLE),
-        ("duration", "1Y", UNREADABLE),
-        ("duration", "P1D1Y", UNREADABLE),
-        ("duration", "P1.5M2D", UNREADABLE),
-        ("duration", "P1.12345678901234567éD", UNREADABLE),
+        ("duration", "P", PARSE_ERROR),
+        ("duration", "1Y", PARSE_ERROR),
+        ("duration", "P1D1Y", PARSE_ERROR),
+        ("duration", "P1.5M2D", PARSE_ERROR),
+        ("duration", "P1.12345678901234567éD", PARSE_ERROR),
         ("duration", "P2012-13-02T14:37:21", OUT_OF_RANGE),
     ] {
         assert_eq!(text(&of(name, bad)), error, "{name}('{bad}')");
@@ -190,7 +190,7 @@ fn arithmetic_moves_the_calendar_and_the_clock() {
 }
 
 #[test]
-fn differences_borrow_what_a_side_lacks() {
+fn differences_inherit_missing_components() {
     let stockholm = |text: &str| of("datetime", &format!("{text}[Europe/Stockholm]"));
     for (a, b, expected) in [
         (of("date", "1984-10-11"), of("date", "2015-06-24"), "P30Y8M13D"),
@@ -211,7 +211,7 @@ fn differences_borrow_what_a_side_lacks() {
 }
 
 #[test]
-fn parts_have_names() {
+fn components_are_accessible_by_name() {
     let value = || of("datetime", "1984-11-11T12:31:14.645876123[Europe/Stockholm]");
     let negative = || of("duration", "PT-23H-59M-59.9S");
     golden([
@@ -227,7 +227,7 @@ fn parts_have_names() {
 }
 
 #[test]
-fn clocks_are_the_draws_of_the_statement() {
+fn clocks_come_from_the_statement() {
     assert_eq!(text_of(&call("datetime", [])), "2026-11-24T02:30:00.123456789Z");
     assert_eq!(text_of(&call("datetime.transaction", [])), "2026-11-24T02:29:59.123456789Z");
     assert_eq!(text_of(&call("date", [])), "2026-11-24");

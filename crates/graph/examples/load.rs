@@ -59,9 +59,9 @@ fn main() {
     let (start, mut paths, rounds) = (Instant::now(), 0_u64, 10_000);
     for round in 0..rounds {
         let from = NodeId(round * 7919 % nodes);
-        for one in view.adjacency(from, Direction::Outgoing, None).flatten() {
-            for two in view.adjacency(one.neighbour(), Direction::Outgoing, None).flatten() {
-                paths += view.degree(two.neighbour(), Direction::Outgoing, None);
+        for first in view.adjacency(from, Direction::Outgoing, None).flatten() {
+            for two in view.adjacency(first.neighbor(), Direction::Outgoing, None).flatten() {
+                paths += view.degree(two.neighbor(), Direction::Outgoing, None);
             }
         }
     }
@@ -82,17 +82,17 @@ fn random_ends(nodes: u64) -> impl Iterator<Item = (u64, u64)> {
     })
 }
 
-/// Counts the same paths in one array of all neighbours, sorted by node. Prints the time, and returns the count.
+/// Counts the same paths in one array of all neighbors, sorted by node. Prints the time, and returns the count.
 fn count_in_array(nodes: u64, relationships: u64, rounds: u64) -> u64 {
     let mut ends: Vec<_> = random_ends(nodes).take(relationships as usize).collect();
     ends.sort_unstable();
     let firsts: Vec<_> = (0..=nodes).map(|node| ends.partition_point(|&(start, _)| start < node)).collect();
-    let neighbours: Vec<_> = ends.iter().map(|&(_, end)| end as usize).collect();
-    let of = |node: usize| &neighbours[firsts[node]..firsts[node + 1]];
+    let neighbors: Vec<_> = ends.iter().map(|&(_, end)| end as usize).collect();
+    let of = |node: usize| &neighbors[firsts[node]..firsts[node + 1]];
     let (start, mut paths) = (Instant::now(), 0);
     for round in 0..rounds {
-        for &one in of((round * 7919 % nodes) as usize) {
-            paths += of(one).iter().map(|&two| of(two).len() as u64).sum::<u64>();
+        for &first in of((round * 7919 % nodes) as usize) {
+            paths += of(first).iter().map(|&two| of(two).len() as u64).sum::<u64>();
         }
     }
     let paths = std::hint::black_box(paths);

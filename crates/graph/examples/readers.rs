@@ -1,4 +1,4 @@
-//! Measures how long it takes to read a property, a label and the neighbours of a million nodes, in the order of
+//! Measures how long it takes to read a property, a label and the neighbors of a million nodes, in the order of
 //! their ids and in random order: `cargo run --release -p samyama-graph --example readers`.
 
 use std::hint::black_box;
@@ -72,7 +72,11 @@ fn main() -> Result<(), ApplyError> {
     measure("label", |id| label.has(id).into());
     measure("degree", |id| graph.degree(id, Direction::Outgoing, Some(TypeId(0))));
     measure("neighbours", |id| {
-        graph.adjacency(id, Direction::Outgoing, Some(TypeId(0))).flatten().map(|one| one.neighbour().0).sum()
+        graph
+            .adjacency(id, Direction::Outgoing, Some(TypeId(0)))
+            .flatten()
+            .map(|entry| entry.neighbor().0)
+            .sum()
     });
     Ok(())
 }

@@ -347,7 +347,7 @@ pub fn hash_equivalent<H: Hasher>(value: &Value, state: &mut H) {
         }
         Value::Node(id) => id.hash(state),
         Value::Relationship(id) => id.hash(state),
-        Value::VirtualRelationship(one) => one.id.hash(state),
+        Value::VirtualRelationship(relationship) => relationship.id.hash(state),
         Value::Copied(copied) => copied.identity().hash(state),
         Value::Path(path) => {
             path.start.hash(state);
@@ -510,7 +510,7 @@ mod tests {
     }
 
     #[test]
-    fn orderability_stands_as_the_specification_lists_it() {
+    fn orderability_matches_the_specification() {
         let ordered = [
             Value::from(Map::new()),
             Value::Node(crate::NodeId(0)),

@@ -88,8 +88,8 @@ pub enum ApplyError {
     #[error("node {} still has relationships", .0.0)]
     NodeHasRelationships(NodeId),
     #[error("constraint `{constraint}` is violated: an entity with id {existing} already has these values")]
-    /// `refused` is the entity that would get the same values as `existing`.
-    UniquenessViolated { constraint: Arc<str>, existing: u64, refused: u64 },
+    /// `rejected` is the entity that would get the same values as `existing`.
+    UniquenessViolated { constraint: Arc<str>, existing: u64, rejected: u64 },
     /// An entity violates a constraint that is being created. Other effects never cause this error: see
     /// `graph/constraints.rs`.
     #[error("constraint `{}` is violated by the entity with id {}", .0.constraint, .0.entity)]

@@ -30,37 +30,37 @@ pub struct EntityRecords {
 
 impl EntityRecords {
     /// Captures every node and relationship that a value references.
-    pub fn note(&mut self, value: &Value, entities: &dyn Entities) {
+    pub fn capture(&mut self, value: &Value, entities: &dyn Entities) {
         match value {
-            Value::Node(id) => self.note_node(*id, entities),
-            Value::Relationship(id) => self.note_relationship(*id, entities),
-            Value::VirtualRelationship(one) => {
-                self.note_node(one.start, entities);
-                self.note_node(one.end, entities);
-                one.properties.iter().for_each(|(_, item)| self.note(item, entities));
+            Value::Node(id) => self.capture_node(*id, entities),
+            Value::Relationship(id) => self.capture_relationship(*id, entities),
+            Value::VirtualRelationship(relationship) => {
+                self.capture_node(relationship.start, entities);
+                self.capture_node(relationship.end, entities);
+                relationship.properties.iter().for_each(|(_, item)| self.capture(item, entities));
             }
             Value::Path(path) => {
-                self.note_node(path.start, entities);
+                self.capture_node(path.start, entities);
                 for step in &path.steps {
-                    self.note_relationship(step.relationship, entities);
-                    self.note_node(step.node, entities);
+                    self.capture_relationship(step.relationship, entities);
+                    self.capture_node(step.node, entities);
                 }
             }
-            Value::List(items) => items.iter().for_each(|item| self.note(item, entities)),
-            Value::Map(map) => map.iter().for_each(|(_, item)| self.note(item, entities)),
+            Value::List(items) => items.iter().for_each(|item| self.capture(item, entities)),
+            Value::Map(map) => map.iter().for_each(|(_, item)| self.capture(item, entities)),
             _ => {}
         }
     }
 
-    fn note_node(&mut self, id: NodeId, entities: &dyn Entities) {
+    fn capture_node(&mut self, id: NodeId, entities: &dyn Entities) {
         self.nodes.entry(id).or_insert_with(|| entities.node(id));
     }
 
-    fn note_relationship(&mut self, id: RelationshipId, entities: &dyn Entities) {
-        if let btree_map::Entry::Vacant(place) = self.relationships.entry(id)
+    fn capture_relationship(&mut self, id: RelationshipId, entities: &dyn Entities) {
+        if let btree_map::Entry::Vacant(position) = self.relationships.entry(id)
             && let Some(record) = entities.relationship(id)
         {
-            place.insert(record);
+            position.insert(record);
         }
     }
 }

@@ -21,7 +21,7 @@ pub(crate) enum Fact {
     Index,
     Constraint,
     /// Not a fact about a graph: the input of a [`Digest`].
-    Said,
+    DigestInput,
 }
 
 /// Hashes a sequence of words with two independent 64-bit mixers.
@@ -76,7 +76,7 @@ impl FactHasher {
             }
             Value::Node(NodeId(id)) => self.word(8).word(*id),
             Value::Relationship(RelationshipId(id)) => self.word(9).word(*id),
-            Value::VirtualRelationship(one) => self.word(18).word(one.id.cast_unsigned()),
+            Value::VirtualRelationship(relationship) => self.word(18).word(relationship.id.cast_unsigned()),
             Value::Copied(copied) => {
                 let (graph, ids) = copied.identity();
                 self.word(19).word(u64::from(type_rank(value))).bytes(graph.as_bytes());
@@ -145,7 +145,7 @@ pub struct Digest(FactHasher);
 
 impl Default for Digest {
     fn default() -> Self {
-        Digest(FactHasher::new(Fact::Said))
+        Digest(FactHasher::new(Fact::DigestInput))
     }
 }
 
@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hash_is_fixed_for_ever() {
+    fn the_hash_is_stable() {
         let mut hasher = FactHasher::new(Fact::NodeProperty);
         hasher.word(42).word(7).value(&Value::from("Alice"));
         assert_eq!(format!("{:032x}", hasher.finish()), include_str!("fingerprint_fixture.txt").trim());

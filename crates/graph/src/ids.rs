@@ -63,14 +63,14 @@ impl NodeId {
 impl RelationshipId {
     /// Returns the id of the virtual relationship that represents a relationship type between two labels.
     pub fn of_pattern(start: LabelId, type_id: TypeId, end: LabelId) -> Self {
-        let word = |id: u16, place: u32| u64::from(id) << (16 * place);
+        let word = |id: u16, position: u32| u64::from(id) << (16 * position);
         RelationshipId(SCHEMA_BIT | word(start.0, 2) | word(type_id.0, 1) | word(end.0, 0))
     }
 
     /// Returns the start label, type and end label that this relationship represents, or None if it is not a
     /// virtual relationship.
     pub fn as_pattern(self) -> Option<(LabelId, TypeId, LabelId)> {
-        let word = |place: u32| (self.0 >> (16 * place)) as u16;
+        let word = |position: u32| (self.0 >> (16 * position)) as u16;
         (self.0 & SCHEMA_BIT != 0).then(|| (LabelId(word(2)), TypeId(word(1)), LabelId(word(0))))
     }
 }

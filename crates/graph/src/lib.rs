@@ -6,7 +6,7 @@
 //!
 //! This crate is deterministic: it uses no clock, no randomness and no I/O, and no result depends on the timing
 //! of threads or on the iteration order of a hash map.
-//! The one exception is which neighbours an approximate search in [`vector`] misses: that depends on how far the
+//! The one exception is which neighbors an approximate search in [`vector`] misses: that depends on how far the
 //! caller has run the builders.
 
 mod codec;

@@ -56,7 +56,7 @@ fn index(id: u32, name: &str, entity: EntityKind, keys: &[u32], kind: IndexKind)
 /// Returns an empty graph with three names of each kind and indexes of each kind.
 fn with_schema() -> Draft {
     let mut draft = Draft::default();
-    let mut apply = |effect: Effect| draft.apply(&effect).expect("it fits the graph");
+    let mut apply = |effect: Effect| draft.apply(&effect).expect("valid effect");
     for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
         for (id, name) in (0..).zip(NAMES) {
             apply(Effect::CreateToken { kind, id, name: name.into() });
@@ -130,16 +130,16 @@ fn segment(kind: &str, name: &str) -> Segment {
 }
 
 /// The reference implementation of visibility.
-struct Judge<'a> {
+struct VisibilityModel<'a> {
     rows: &'a [Privilege],
 }
 
-impl Judge<'_> {
-    fn allows(&self, kind: &str, names: &[&str], is_about: impl Fn(&Privilege) -> bool) -> bool {
+impl VisibilityModel<'_> {
+    fn allows(&self, kind: &str, names: &[&str], applies_to: impl Fn(&Privilege) -> bool) -> bool {
         let applies = |row: &&Privilege| {
             let is_segment = row.segment == segment(kind, "*")
                 || names.iter().any(|name| row.segment == segment(kind, name));
-            is_segment && is_about(row)
+            is_segment && applies_to(row)
         };
         let found: Vec<_> = self.rows.iter().filter(applies).collect();
         !found.is_empty() && found.iter().all(|row| !row.is_denied)
@@ -193,59 +193,66 @@ impl Judge<'_> {
                 }
             }
         }
-        effects.iter().for_each(|effect| left.apply(effect).expect("it is there"));
+        effects.iter().for_each(|effect| left.apply(effect).expect("the entity exists"));
         left
     }
 }
 
 /// Dumps the result of every read method, one line per call.
-fn answers(graph: &Graph) -> String {
+fn dump_reads(graph: &Graph) -> String {
     let mut out = String::new();
-    macro_rules! note {
+    macro_rules! track_fact {
         ($($call:tt)*) => { writeln!(out, "{} = {:?}", stringify!($($call)*), $($call)*).expect("memory") };
     }
-    note!(graph.token_counts());
-    note!((graph.next_node_id(), graph.next_relationship_id(), graph.next_index_id()));
-    note!((graph.node_count(), graph.relationship_count()));
-    note!(graph.seekable_indexes_on(EntityKind::Node(LabelId(0))).count());
-    note!((graph.schema_fingerprint(), graph.has_rules()));
-    note!(graph.indexes().collect::<Vec<_>>());
-    note!(graph.constraints().count());
-    note!((graph.index_named("words"), graph.constraint_named("words")));
+    track_fact!(graph.token_counts());
+    track_fact!((graph.next_node_id(), graph.next_relationship_id(), graph.next_index_id()));
+    track_fact!((graph.node_count(), graph.relationship_count()));
+    track_fact!(graph.seekable_indexes_on(EntityKind::Node(LabelId(0))).count());
+    track_fact!((graph.schema_fingerprint(), graph.has_rules()));
+    track_fact!(graph.indexes().collect::<Vec<_>>());
+    track_fact!(graph.constraints().count());
+    track_fact!((graph.index_named("words"), graph.constraint_named("words")));
     let directions = [Direction::Outgoing, Direction::Incoming];
     let types: [Option<TypeId>; 4] = [None, Some(TypeId(0)), Some(TypeId(1)), Some(TypeId(2))];
     for (name, id) in NAMES.iter().zip(0..) {
         let (label, of_type, key) = (LabelId(id), TypeId(id), KeyId(u32::from(id)));
-        note!((graph.label(name), graph.relationship_type(name), graph.property_key(name)));
-        note!((graph.label_name(label), graph.relationship_type_name(of_type), graph.property_key_name(key)));
-        note!((id, graph.label_count(label), graph.type_count(of_type)));
-        note!(graph.indexes_on(EntityKind::Node(label)).map(|one| one.id).collect::<Vec<_>>());
-        note!(graph.constraints_on(EntityKind::Node(label)).count());
+        track_fact!((graph.label(name), graph.relationship_type(name), graph.property_key(name)));
+        track_fact!((
+            graph.label_name(label),
+            graph.relationship_type_name(of_type),
+            graph.property_key_name(key)
+        ));
+        track_fact!((id, graph.label_count(label), graph.type_count(of_type)));
+        track_fact!(graph.indexes_on(EntityKind::Node(label)).map(|index| index.id).collect::<Vec<_>>());
+        track_fact!(graph.constraints_on(EntityKind::Node(label)).count());
         for (side, of) in directions.iter().flat_map(|side| types.map(|of| (*side, of))) {
-            note!((id, side, of, graph.pattern_count(label, side, of)));
+            track_fact!((id, side, of, graph.pattern_count(label, side, of)));
         }
     }
     for id in (0..=graph.next_node_id().0).map(NodeId) {
-        note!((id, graph.node_exists(id), graph.labels(id).collect::<Vec<_>>()));
-        note!((0..3).map(|label| graph.has_label(id, LabelId(label))).collect::<Vec<_>>());
-        note!((0..3).map(|key| graph.node_property(id, KeyId(key))).collect::<Vec<_>>());
-        note!(graph.entity_property(EntityKind::Node(LabelId(0)), id.0, KeyId(0)));
-        note!(graph.node_properties(id).collect::<Vec<_>>());
-        note!(graph.node_keys(id).collect::<Vec<_>>());
+        track_fact!((id, graph.node_exists(id), graph.labels(id).collect::<Vec<_>>()));
+        track_fact!((0..3).map(|label| graph.has_label(id, LabelId(label))).collect::<Vec<_>>());
+        track_fact!((0..3).map(|key| graph.node_property(id, KeyId(key))).collect::<Vec<_>>());
+        track_fact!(graph.entity_property(EntityKind::Node(LabelId(0)), id.0, KeyId(0)));
+        track_fact!(graph.node_properties(id).collect::<Vec<_>>());
+        track_fact!(graph.node_keys(id).collect::<Vec<_>>());
         for (side, of) in directions.iter().flat_map(|side| types.map(|of| (*side, of))) {
-            note!((graph.degree(id, side, of), graph.adjacency(id, side, of).flatten().collect::<Vec<_>>()));
+            track_fact!((
+                graph.degree(id, side, of),
+                graph.adjacency(id, side, of).flatten().collect::<Vec<_>>()
+            ));
             let mut towards = Vec::new();
             for other in (0..graph.next_node_id().0).map(NodeId) {
                 graph.adjacency_towards(id, side, of, other, |entries| towards.extend_from_slice(entries));
             }
-            note!(towards);
+            track_fact!(towards);
         }
     }
     for id in (0..=graph.next_relationship_id().0).map(RelationshipId) {
-        note!((id, graph.relationship(id)));
-        note!((0..3).map(|key| graph.relationship_property(id, KeyId(key))).collect::<Vec<_>>());
-        note!(graph.relationship_properties(id).collect::<Vec<_>>());
-        note!(graph.relationship_keys(id).collect::<Vec<_>>());
+        track_fact!((id, graph.relationship(id)));
+        track_fact!((0..3).map(|key| graph.relationship_property(id, KeyId(key))).collect::<Vec<_>>());
+        track_fact!(graph.relationship_properties(id).collect::<Vec<_>>());
+        track_fact!(graph.relationship_keys(id).collect::<Vec<_>>());
     }
     check_readers(graph);
     scans(graph, &mut out);
@@ -331,7 +338,9 @@ fn lookups(graph: &Graph, out: &mut String) {
             let (mut terms, mut least) = (field.terms(), String::new());
             while let Some(term) = terms.seek(least.as_bytes()) {
                 let (mut list, mut found) = (field.postings(term), Vec::new());
-                list.map_into(&mut found, |one| (one.id(), one.norm(), one.positions().collect::<Vec<_>>()));
+                list.map_into(&mut found, |posting| {
+                    (posting.id(), posting.norm(), posting.positions().collect::<Vec<_>>())
+                });
                 let sought: Vec<_> = (0..100).filter(|id| list.seek(*id).is_some()).collect();
                 writeln!(out, "{term} {}: {found:?} {sought:?}", list.count()).expect("memory");
                 least = format!("{term}\0");
@@ -343,12 +352,12 @@ fn lookups(graph: &Graph, out: &mut String) {
 fn assert_same(seen: &str, left: &str, seed: u64, rows: &[Privilege]) {
     if seen != left {
         let first = seen.lines().zip(left.lines()).find(|(a, b)| a != b);
-        panic!("case {seed}: the user sees, and the graph without the hidden has: {first:#?}\n{rows:#?}");
+        panic!("case {seed}: the restricted view differs from the pruned graph: {first:#?}\n{rows:#?}");
     }
 }
 
 #[test]
-fn what_is_hidden_exists_for_no_function_that_reads() {
+fn no_read_method_exposes_hidden_data() {
     let start = with_schema();
     let (mut restricted, mut emptied) = (0, 0);
     for seed in 1..=CASES {
@@ -356,21 +365,21 @@ fn what_is_hidden_exists_for_no_function_that_reads() {
         let mut draft = random_graph(&mut random, &start);
         let rows = random_privileges(&mut random);
         let rights = Arc::new(Rights::new("alice", "neo4j", Vec::new(), rows.clone()));
-        let left = answers(&Judge { rows: &rows }.remove_hidden(&draft));
-        let seen = draft.view().seen_by(&rights);
-        assert_same(&answers(&seen), &left, seed, &rows);
+        let left = dump_reads(&VisibilityModel { rows: &rows }.remove_hidden(&draft));
+        let seen = draft.view().restricted_to(&rights);
+        assert_same(&dump_reads(&seen), &left, seed, &rows);
         emptied += u64::from(seen.node_count() == 0);
         if seed % 20 == 0 {
-            let whole = answers(&draft);
+            let whole = dump_reads(&draft);
             restricted += u64::from(left != whole);
             draft.act_for(Some(&rights));
-            assert_same(&answers(&draft), &left, seed, &rows);
-            assert_same(&answers(&draft.view_for_rows()), &left, seed, &rows);
-            assert_eq!(answers(&draft.view()), whole, "a published view hides nothing");
-            assert_eq!(answers(&Draft::new(&seen)), whole, "a new draft hides nothing");
-            seen.verify().expect("the check of the graph sees everything");
+            assert_same(&dump_reads(&draft), &left, seed, &rows);
+            assert_same(&dump_reads(&draft.view_for_rows()), &left, seed, &rows);
+            assert_eq!(dump_reads(&draft.view()), whole, "a published view hides nothing");
+            assert_eq!(dump_reads(&Draft::new(&seen)), whole, "a new draft hides nothing");
+            seen.verify().expect("verification ignores the access filter");
             draft.act_for(None);
-            assert_eq!(answers(&draft), whole);
+            assert_eq!(dump_reads(&draft), whole);
         }
     }
     // The cases would prove little if most of them hid nothing or everything.
@@ -379,7 +388,7 @@ fn what_is_hidden_exists_for_no_function_that_reads() {
 
 /// Each new read method must be compared above or listed here as exposing no content.
 #[test]
-fn every_public_function_that_reads_is_compared() {
+fn every_public_read_method_is_compared() {
     const SHOW_NO_CONTENT: [&str; 14] = [
         "prefetch_adjacency",
         "prefetch_nodes_by_key",
@@ -411,6 +420,6 @@ fn every_public_function_that_reads_is_compared() {
     // `unrestricted` exists to remove the filter. Only the internal procedure that reads `system` calls it from outside.
     for name in names.into_iter().filter(|name| *name != "unrestricted") {
         let is_compared = here.contains(&format!("graph.{name}(")) || SHOW_NO_CONTENT.contains(&name);
-        assert!(is_compared, "`{name}` is not compared with a graph without the hidden");
+        assert!(is_compared, "`{name}` is not tested against hidden data");
     }
 }

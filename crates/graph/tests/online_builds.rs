@@ -180,8 +180,8 @@ fn a_new_leader_enforces_a_constraint_whose_index_is_populating() {
         Effect::SetNodeProperty { id: NodeId(1), key: KEY, value: value(7) },
     ] {
         assert!(follower.is_populating(INDEX));
-        let refused = follower.clone().apply_uncommitted(&duplicate);
-        assert!(matches!(refused, Err(ApplyError::UniquenessViolated { existing: 7, .. })), "{refused:?}");
+        let rejected = follower.clone().apply_uncommitted(&duplicate);
+        assert!(matches!(rejected, Err(ApplyError::UniquenessViolated { existing: 7, .. })), "{rejected:?}");
     }
 }
 

@@ -71,9 +71,9 @@ impl<'a> Column<'a> {
                 [] => Ok(None),
                 cell if self.kind == ColumnType::Integer => match text::integer(cell) {
                     Ok(number) => Ok(Some(ImportKey::Integer(number))),
-                    Err(why) => Err(format!("{}: {why}", self.name)),
+                    Err(reason) => Err(format!("{}: {reason}", self.name)),
                 },
-                cell => Ok(Some(ImportKey::of_text(cell))),
+                cell => Ok(Some(ImportKey::parse_text(cell))),
             },
             _ => Err(format!("{}: a key must be an integer or a string", self.name)),
         }
@@ -82,7 +82,7 @@ impl<'a> Column<'a> {
     pub(crate) fn value(&self, row: usize) -> Result<Value, String> {
         match &self.cells {
             _ if self.is_null(row) => Ok(Value::Null),
-            Cells::Numbers(numbers) => self.of_number(i64::from_ne_bytes(numbers[row])),
+            Cells::Numbers(numbers) => self.convert_number(i64::from_ne_bytes(numbers[row])),
             Cells::Texts { offsets, bytes } => {
                 text::value(&bytes[range(offsets, row)], self.kind, self.default)
             }
@@ -97,7 +97,7 @@ impl<'a> Column<'a> {
                 }
                 if let Some(coordinate_type) = coordinate_type {
                     let vector = TypedVector::from_numbers(*coordinate_type, &values);
-                    return vector.map(Value::from).map_err(|why| why.to_string());
+                    return vector.map(Value::from).map_err(|reason| reason.to_string());
                 }
                 if self.kind == ColumnType::Bytes && items.kind == ColumnType::Integer {
                     return values.iter().map(byte).collect::<Result<_, _>>().map(Value::Bytes);
@@ -112,19 +112,19 @@ impl<'a> Column<'a> {
         }
     }
 
-    fn of_number(&self, number: i64) -> Result<Value, String> {
+    fn convert_number(&self, number: i64) -> Result<Value, String> {
         match self.kind {
             ColumnType::Integer => Ok(Value::Integer(number)),
             ColumnType::Float => Ok(Value::Float(f64::from_bits(number.cast_unsigned()))),
             ColumnType::Boolean => Ok(Value::Boolean(number != 0)),
             ColumnType::Date => Ok(Value::Date(Date { days: number })),
-            kind => {
-                self.of_ticks(number).ok_or_else(|| format!("{number} is out of range for {}", kind.name()))
-            }
+            kind => self
+                .convert_ticks(number)
+                .ok_or_else(|| format!("{number} is out of range for {}", kind.name())),
         }
     }
 
-    fn of_ticks(&self, ticks: i64) -> Option<Value> {
+    fn convert_ticks(&self, ticks: i64) -> Option<Value> {
         let seconds = ticks.div_euclid(self.ticks_per_second);
         let tick_ns = NS_PER_SECOND / self.ticks_per_second;
         let nanoseconds = (ticks.rem_euclid(self.ticks_per_second) * tick_ns) as u32;

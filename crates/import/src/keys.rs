@@ -8,12 +8,12 @@ use crate::text::digits;
 
 /// Sentinels for a key that matches no node or several nodes.
 pub const MISSING: u32 = u32::MAX;
-pub const SEVERAL: u32 = u32::MAX - 1;
+pub const AMBIGUOUS: u32 = u32::MAX - 1;
 
 /// Maximum dense array slots per key, so that it is no larger than a hash table.
-const DENSE_PLACES_PER_KEY: usize = 4;
+const DENSE_SLOTS_PER_KEY: usize = 4;
 /// An extra allowance, because keys often start at an offset such as 10,000.
-const DENSE_LEN_FREE: usize = 1 << 16;
+const DENSE_LEN_SLACK: usize = 1 << 16;
 
 /// The string `7` and the integer 7 are the same key, so CSV can reference Parquet. The string `07` is a
 /// different key.
@@ -25,7 +25,7 @@ pub enum ImportKey<'a> {
 
 impl<'a> ImportKey<'a> {
     #[inline]
-    pub fn of_text(text: &'a [u8]) -> Self {
+    pub fn parse_text(text: &'a [u8]) -> Self {
         let number = match text {
             [b'0'] => Some(0),
             [b'1'..=b'9', ..] | [b'-', b'1'..=b'9', ..] => {
@@ -60,12 +60,12 @@ pub struct KeyIndex {
 }
 
 impl KeyIndex {
-    /// Returns the id of the node with this key, [`MISSING`] or [`SEVERAL`].
+    /// Returns the id of the node with this key, [`MISSING`] or [`AMBIGUOUS`].
     #[inline(always)]
     pub fn get(&self, key: ImportKey<'_>) -> u32 {
         let found = match key {
             ImportKey::Integer(number) => {
-                let dense = usize::try_from(number).ok().and_then(|place| self.dense.get(place));
+                let dense = usize::try_from(number).ok().and_then(|slot| self.dense.get(slot));
                 dense.filter(|node| **node != MISSING).or_else(|| self.sparse.get(&number))
             }
             ImportKey::Text(text) => self.texts.get(text),
@@ -74,20 +74,20 @@ impl KeyIndex {
     }
 
     pub fn insert(&mut self, key: ImportKey<'_>, node: u32) {
-        let place = match key {
-            ImportKey::Integer(number) => self.place_of(number),
+        let slot = match key {
+            ImportKey::Integer(number) => self.slot_of(number),
             ImportKey::Text(text) => self.texts.entry(text.into()).or_insert(MISSING),
         };
-        *place = if *place == MISSING || *place == node { node } else { SEVERAL };
+        *slot = if *slot == MISSING || *slot == node { node } else { AMBIGUOUS };
     }
 
-    fn place_of(&mut self, number: i64) -> &mut u32 {
+    fn slot_of(&mut self, number: i64) -> &mut u32 {
         self.integers += 1;
-        let dense_len_max = DENSE_LEN_FREE + DENSE_PLACES_PER_KEY * self.integers;
+        let dense_len_max = DENSE_LEN_SLACK + DENSE_SLOTS_PER_KEY * self.integers;
         match usize::try_from(number) {
-            Ok(place) if place < dense_len_max && !self.sparse.contains_key(&number) => {
-                self.dense.resize(self.dense.len().max(place + 1), MISSING);
-                &mut self.dense[place]
+            Ok(slot) if slot < dense_len_max && !self.sparse.contains_key(&number) => {
+                self.dense.resize(self.dense.len().max(slot + 1), MISSING);
+                &mut self.dense[slot]
             }
             _ => self.sparse.entry(number).or_insert(MISSING),
         }
@@ -99,8 +99,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_integer_is_found_and_its_repetition_noticed_wherever_it_is_kept() {
-        let (mut keys, late) = (KeyIndex::default(), DENSE_LEN_FREE as i64 + 100);
+    fn integer_keys_and_duplicates_are_found_in_dense_and_sparse_storage() {
+        let (mut keys, late) = (KeyIndex::default(), DENSE_LEN_SLACK as i64 + 100);
         let first = [3, -3, i64::MAX, late];
         (0..).zip(first).for_each(|(node, key)| keys.insert(ImportKey::Integer(key), node));
         // The array grows beyond `late`, which stays in the hash table.
@@ -109,6 +109,6 @@ mod tests {
         assert_eq!(first.map(|key| keys.get(ImportKey::Integer(key))), [0, 1, 2, 3]);
         assert_eq!([4, -4, late + 200].map(|key| keys.get(ImportKey::Integer(key))), [MISSING; 3]);
         first.iter().for_each(|key| keys.insert(ImportKey::Integer(*key), 7));
-        assert_eq!(first.map(|key| keys.get(ImportKey::Integer(key))), [SEVERAL; 4]);
+        assert_eq!(first.map(|key| keys.get(ImportKey::Integer(key))), [AMBIGUOUS; 4]);
     }
 }

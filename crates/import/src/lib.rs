@@ -13,7 +13,7 @@ use samyama_graph::{KeyId, LabelId, NodeId, SnapshotBuilder, TypeId, Value};
 pub use column::{Cells, Column};
 use keys::{ImportKey, KeyIndex};
 pub use kind::ColumnType;
-pub use text::value as value_of_text;
+pub use text::value as parse_value;
 
 /// A batch of node or relationship rows.
 pub struct EncodedRows<'a> {
@@ -74,7 +74,7 @@ impl Encoder {
             rows.names.iter().map(|ids| ids.iter().copied().map(LabelId).collect()).collect();
         let (mut properties, mut keys) = (Vec::new(), Vec::new());
         rows.each(|row| {
-            let node = check_room(self.snapshot.counts().0)?;
+            let node = next_id(self.snapshot.counts().0)?;
             rows.read_properties(row, &mut properties)?;
             keys.clear();
             for KeyColumn { space, is_id, column } in &rows.keys {
@@ -98,12 +98,12 @@ impl Encoder {
         let found = [0, 1].map(|side| self.find_all(&rows.keys[side], rows.count));
         let mut properties = Vec::new();
         rows.each(|row| {
-            check_room(self.snapshot.counts().1)?;
+            next_id(self.snapshot.counts().1)?;
             let node = |side: usize| match found[side][row] {
                 keys::MISSING => {
                     Err(RejectReason::MissingNode(not_found(&rows.keys[side].column, row, "no node has")))
                 }
-                keys::SEVERAL => Err(not_found(&rows.keys[side].column, row, "several nodes have").into()),
+                keys::AMBIGUOUS => Err(not_found(&rows.keys[side].column, row, "several nodes have").into()),
                 id => Ok(NodeId(id.into())),
             };
             let (start, end) = (node(0)?, node(1)?);
@@ -116,11 +116,13 @@ impl Encoder {
 
     /// Looks up a whole column in a tight loop, so that cache misses overlap.
     fn find_all(&self, keys: &KeyColumn<'_>, count: usize) -> Vec<u32> {
-        const AT_ONCE: usize = 512;
+        const BATCH_ROWS: usize = 512;
         let (space, mut found) = (&self.spaces[keys.space], Vec::with_capacity(count));
-        let mut parsed: Vec<Option<ImportKey<'_>>> = Vec::with_capacity(AT_ONCE);
-        for first in (0..count).step_by(AT_ONCE) {
-            parsed.extend((first..count.min(first + AT_ONCE)).map(|row| keys.column.key(row).ok().flatten()));
+        let mut parsed: Vec<Option<ImportKey<'_>>> = Vec::with_capacity(BATCH_ROWS);
+        for first in (0..count).step_by(BATCH_ROWS) {
+            parsed.extend(
+                (first..count.min(first + BATCH_ROWS)).map(|row| keys.column.key(row).ok().flatten()),
+            );
             found.extend(parsed.drain(..).map(|key| key.map_or(keys::MISSING, |key| space.get(key))));
         }
         found
@@ -128,8 +130,8 @@ impl Encoder {
 }
 
 /// Returns the next id, unless ids are exhausted.
-fn check_room(count: u64) -> Result<u32, &'static str> {
-    if count < keys::SEVERAL.into() {
+fn next_id(count: u64) -> Result<u32, &'static str> {
+    if count < keys::AMBIGUOUS.into() {
         Ok(count as u32)
     } else {
         Err("an import is limited to 4.29 billion nodes, and as many relationships")
@@ -137,11 +139,11 @@ fn check_room(count: u64) -> Result<u32, &'static str> {
 }
 
 #[cold]
-fn not_found(column: &Column<'_>, row: usize, who_has: &str) -> String {
+fn not_found(column: &Column<'_>, row: usize, subject: &str) -> String {
     match column.key(row) {
-        Ok(Some(key)) => format!("{}: {who_has} the key {key}", column.name),
+        Ok(Some(key)) => format!("{}: {subject} the key {key}", column.name),
         Ok(None) => format!("{}: the key is missing", column.name),
-        Err(why) => why,
+        Err(reason) => reason,
     }
 }
 
@@ -164,7 +166,7 @@ impl EncodedRows<'_> {
             match column.value(row) {
                 Ok(Value::Null) => {}
                 Ok(value) => properties.push((*key, value)),
-                Err(why) => return Err(format!("{}: {why}", column.name)),
+                Err(reason) => return Err(format!("{}: {reason}", column.name)),
             }
         }
         samyama_graph::check_entity_size(properties).map_err(|error| error.to_string())

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use samyama_exec::expression::functions::{point_of_map, temporal_of_text, uuid_of_text};
+use samyama_exec::expression::functions::{parse_temporal, parse_uuid, point_from_map};
 use samyama_graph::{Map, Value};
 
 use crate::ColumnType;
@@ -50,10 +50,10 @@ pub fn value(cell: &[u8], kind: ColumnType, default: Option<&str>) -> Result<Val
             if let Some(crs) = default.filter(|_| !map.contains_key("crs")) {
                 map.insert("crs".into(), crs.into());
             }
-            point_of_map(&map).map(|point| Value::Point(Arc::new(point))).map_err(|error| error.to_string())
+            point_from_map(&map).map(|point| Value::Point(Arc::new(point))).map_err(|error| error.to_string())
         }
-        ColumnType::Uuid => uuid_of_text(text()?.trim()).map_err(|error| error.to_string()),
-        _ => temporal_of_text(kind.name(), text()?.trim(), default).map_err(|error| error.to_string()),
+        ColumnType::Uuid => parse_uuid(text()?.trim()).map_err(|error| error.to_string()),
+        _ => parse_temporal(kind.name(), text()?.trim(), default).map_err(|error| error.to_string()),
     }
 }
 

@@ -30,7 +30,7 @@ pub const PROCEDURES: &[Native] = &[
             rows(
                 found(&arguments[0], "relationship", find, context)?
                     .into_iter()
-                    .map(|one| vec![one])
+                    .map(|entity| vec![entity])
                     .collect(),
             )
         })
@@ -52,7 +52,7 @@ fn found(
     context: &dyn ProcedureContext,
 ) -> Result<Vec<Value>, ExecError> {
     let uuid = &context.caller().resources.database_uuid;
-    let one = |given: &Value| {
+    let resolve = |given: &Value| {
         let entity = match given {
             Value::Node(NodeId(id)) | Value::Relationship(RelationshipId(id)) => {
                 find(*id).filter(|own| own == given)
@@ -72,8 +72,8 @@ fn found(
         Value::Null => Ok(Vec::new()),
         Value::List(items) => {
             context.ensure_memory(ITEM_BYTES * items.len())?;
-            items.iter().map(one).collect()
+            items.iter().map(resolve).collect()
         }
-        single => Ok(vec![one(single)?]),
+        single => Ok(vec![resolve(single)?]),
     }
 }

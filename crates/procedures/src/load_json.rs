@@ -32,7 +32,7 @@ fn load(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     }
     let text = read_all(context.open_file(url), context)?;
     context.ensure_memory(parsed_bytes(&text))?;
-    let refuse = |why: String| failed(context, &why);
+    let refuse = |reason: String| failed(context, &reason);
     let mut found = Vec::new();
     for document in serde_json::Deserializer::from_slice(&text).into_iter::<serde_json::Value>() {
         let document = document.map_err(|error| refuse(format!("{url}: {error}")))?;

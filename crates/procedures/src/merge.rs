@@ -69,22 +69,22 @@ fn identifying(value: &Value) -> Result<Map, ExecError> {
 }
 
 /// Returns the identifying properties together with those that are only set on a new entity.
-fn with(ident: &Map, more: &Map) -> Map {
+fn merge_maps(ident: &Map, more: &Map) -> Map {
     Map::from_pairs(ident.iter().chain(more.iter()).map(|(key, value)| (Arc::clone(key), value.clone())))
 }
 
-fn miscounted() -> ExecError {
+fn wrong_argument_count() -> ExecError {
     ExecError::internal("a procedure was called with the wrong number of arguments")
 }
 
 /// `apoc.merge.node`: returns the nodes that match, or creates one.
 fn merge_node(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let [labels, ident, on_create, on_match] = arguments else { return Err(miscounted()) };
+    let [labels, ident, on_create, on_match] = arguments else { return Err(wrong_argument_count()) };
     let (labels, ident) = (names_in(labels)?, identifying(ident)?);
     let distinct = Vec::from_iter(BTreeSet::from_iter(labels.iter().cloned()));
     let mut found = find_nodes(&distinct, &ident, context)?;
     if found.is_empty() {
-        found.push(context.create_node(&labels, &with(&ident, &map(on_create)?))?);
+        found.push(context.create_node(&labels, &merge_maps(&ident, &map(on_create)?))?);
     } else {
         let on_match = map(on_match)?;
         for id in found.iter().filter(|_| !on_match.is_empty()) {
@@ -152,9 +152,9 @@ fn by_index(
     keys: &[(KeyId, &Value)],
 ) -> Result<Option<(Vec<NodeId>, Read)>, ExecError> {
     let graph = context.graph_for(Read::Names);
-    let on_labels = labels
-        .iter()
-        .flat_map(|label| graph.seekable_indexes_on(EntityKind::Node(*label)).map(move |one| (*label, one)));
+    let on_labels = labels.iter().flat_map(|label| {
+        graph.seekable_indexes_on(EntityKind::Node(*label)).map(move |index| (*label, index))
+    });
     for (label, index) in on_labels {
         let value =
             |key: &KeyId| keys.iter().find(|(given, _)| given == key).map(|(_, value)| (*value).clone());
@@ -176,7 +176,9 @@ fn node(value: &Value) -> Result<NodeId, ExecError> {
 
 /// `apoc.merge.relationship`: returns the matching relationships between two nodes, or creates one.
 fn merge_relationship(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let [start, kind, ident, on_create, end, on_match] = arguments else { return Err(miscounted()) };
+    let [start, kind, ident, on_create, end, on_match] = arguments else {
+        return Err(wrong_argument_count());
+    };
     let (start, end, ident) = (node(start)?, node(end)?, identifying(ident)?);
     let kind = names_in(kind)?;
     let [kind] = &kind[..] else {
@@ -187,7 +189,7 @@ fn merge_relationship(arguments: &[Value], context: &mut dyn ProcedureContext) -
     };
     let mut found = find_relationships(start, end, kind, &ident, context)?;
     if found.is_empty() {
-        found.push(context.create_relationship(start, kind, end, &with(&ident, &map(on_create)?))?);
+        found.push(context.create_relationship(start, kind, end, &merge_maps(&ident, &map(on_create)?))?);
     } else {
         let on_match = map(on_match)?;
         for id in found.iter().filter(|_| !on_match.is_empty()) {
@@ -211,7 +213,7 @@ fn find_relationships(
     let candidates: Vec<RelationshipId> = graph
         .adjacency(start, Direction::Outgoing, Some(kind))
         .flatten()
-        .filter(|entry| entry.neighbour() == end)
+        .filter(|entry| entry.neighbor() == end)
         .map(|entry| entry.relationship())
         .collect();
     let mut found = Vec::new();
@@ -231,7 +233,7 @@ fn find_relationships(
 
 /// `apoc.create.addLabels`: adds labels to nodes and returns the nodes.
 fn create_labels(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let [nodes, labels] = arguments else { return Err(miscounted()) };
+    let [nodes, labels] = arguments else { return Err(wrong_argument_count()) };
     let labels = names_in(labels)?;
     let ids = crate::entities::nodes_in(nodes, context)?;
     for id in &ids {
@@ -242,7 +244,7 @@ fn create_labels(arguments: &[Value], context: &mut dyn ProcedureContext) -> Ope
 
 /// `db.create.setNodeVectorProperty` and `setRelationshipVectorProperty`, which round the numbers to 32 bits.
 fn set_vector(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let [entity, key, vector] = arguments else { return Err(miscounted()) };
+    let [entity, key, vector] = arguments else { return Err(wrong_argument_count()) };
     let Value::String(key) = key else { return Err(wrong("a property name", key)) };
     if entity.is_null() {
         return rows(Vec::new());

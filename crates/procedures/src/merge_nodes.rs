@@ -104,8 +104,8 @@ fn as_list(value: &Value) -> &[Value] {
 
 fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let options = MergeOptions::read(&arguments[1]);
-    let options =
-        options.map_err(|why| ExecError::call_failed("procedure", &context.declaration().name, &why))?;
+    let options = options
+        .map_err(|reason| ExecError::call_failed("procedure", &context.declaration().name, &reason))?;
     if context.graph_for(Read::Names).is_restricted() {
         return Err(failed(
             context,

@@ -132,6 +132,6 @@ pub fn rows(rows: ProcedureRows) -> Opened {
 }
 
 /// Builds an error attributed to the running procedure.
-pub fn failed(context: &dyn ProcedureContext, why: &str) -> ExecError {
-    ExecError::call_failed("procedure", &context.declaration().name, why)
+pub fn failed(context: &dyn ProcedureContext, reason: &str) -> ExecError {
+    ExecError::call_failed("procedure", &context.declaration().name, reason)
 }

@@ -20,8 +20,8 @@ impl OptionMap {
         Self { procedure: context.declaration().name.clone(), unread, known: Vec::new() }
     }
 
-    fn refuse(&self, why: &str) -> ExecError {
-        ExecError::call_failed("procedure", &self.procedure, why)
+    fn refuse(&self, reason: &str) -> ExecError {
+        ExecError::call_failed("procedure", &self.procedure, reason)
     }
 
     /// Returns None if the option is missing or null. `expected` describes what `convert` accepts.

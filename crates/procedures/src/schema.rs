@@ -59,12 +59,12 @@ fn indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
             _ => Default::default(),
         });
         // These statistics include hidden entities.
-        let figures = <[u64; 2]>::from(if graph.is_restricted() || is_populating {
+        let stats = <[u64; 2]>::from(if graph.is_restricted() || is_populating {
             (0, 0)
         } else {
             graph.index_statistics(index.id)
         });
-        row.extend(figures.map(|count| Value::Integer(count as i64)));
+        row.extend(stats.map(|count| Value::Integer(count as i64)));
         row
     };
     let committed = graph
@@ -79,10 +79,20 @@ fn indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 
 fn constraints(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let graph = context.graph_for(Read::Schema);
-    let row = |one: &ConstraintDefinition| {
-        let mut row = described(graph, &one.name, constraint_kind(one), &[one.entity], &one.keys);
-        row.push(one.kind.has_index().into());
-        row.push(if let ConstraintKind::Type(text) = &one.kind { (**text).into() } else { Value::Null });
+    let row = |constraint: &ConstraintDefinition| {
+        let mut row = described(
+            graph,
+            &constraint.name,
+            constraint_kind(constraint),
+            &[constraint.entity],
+            &constraint.keys,
+        );
+        row.push(constraint.kind.has_index().into());
+        row.push(if let ConstraintKind::Type(text) = &constraint.kind {
+            (**text).into()
+        } else {
+            Value::Null
+        });
         row
     };
     rows(graph.constraints().map(row).collect())

@@ -86,6 +86,6 @@ fn if_executable(arguments: &[Value], context: &mut dyn ProcedureContext) -> Ope
         _ if name.starts_with("apoc.") || name.starts_with("gds.") => vec![named(Action::ExecuteFunction)],
         _ => Vec::new(),
     };
-    let is_allowed = needed.iter().all(|one| context.caller().security.demand(one).is_ok());
+    let is_allowed = needed.iter().all(|required| context.caller().security.demand(required).is_ok());
     rows(Vec::from_iter(is_allowed.then(|| vec![arguments[1].clone()])))
 }

@@ -17,7 +17,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use samyama_api::{Auth, Failure, OutputMemory};
 use samyama_bolt::Version;
-use samyama_bolt::client::{Client as BoltClient, ClientError, Introduction, RecordReader, Response};
+use samyama_bolt::client::{Client as BoltClient, ClientError, ClientOptions, RecordReader, Response};
 use samyama_graph::{Map, Value};
 use samyama_session::forward::zones::BundledZones;
 use samyama_tls::{Trust, client_configuration, explain};
@@ -127,7 +127,7 @@ impl Connection {
             None => Box::new(stream),
             Some(trust) => encrypt(stream, address, &trust).await?,
         };
-        let introduction = Introduction {
+        let introduction = ClientOptions {
             versions: VERSIONS.into(),
             user_agent: Arc::from(user_agent),
             utc_patch: false,
@@ -289,7 +289,7 @@ impl Client {
                 process: std::process::id(),
                 interrupted: Notify::new(),
             }),
-            Ok(Err(ClientError::Refused(failure))) => Err(of_failure(py, &failure)),
+            Ok(Err(ClientError::Rejected(failure))) => Err(of_failure(py, &failure)),
             Ok(Err(error)) => Err(PyConnectionError::new_err(format!("{address}: {error}"))),
             Err(_) => Err(PyTimeoutError::new_err(format!("{address}: no response within {timeout:?}"))),
         }

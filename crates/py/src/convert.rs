@@ -435,7 +435,7 @@ impl RecordSink for Collected {
         if self.uuid.is_empty() {
             self.uuid = entities.database_uuid().to_owned();
         }
-        values.iter().for_each(|value| self.entities.note(value, entities));
+        values.iter().for_each(|value| self.entities.capture(value, entities));
         self.rows.push(values.to_vec());
     }
 

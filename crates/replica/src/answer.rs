@@ -98,7 +98,7 @@ fn record_rows(scope: ReadScope, result: &WriteResult, answers: &mut Vec<u8>) ->
             return false;
         }
         encode_value(value, answers);
-        records.note(value, &entities);
+        records.capture(value, &entities);
         if answers.len() > ANSWERS_ROWS_BYTES_MAX {
             return false;
         }

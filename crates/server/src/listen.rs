@@ -108,7 +108,7 @@ impl BoltListener {
                     tracing::warn!(client = peer, "a connection was closed after an internal error; see {id}")
                 }
                 Ok(Ok(())) => {}
-                Ok(Err(ConnectionError::NeverLoggedOn)) => {
+                Ok(Err(ConnectionError::NeverAuthenticated)) => {
                     throttle.note(address);
                     tracing::debug!("a client disconnected before login");
                 }
@@ -150,7 +150,7 @@ impl BoltListener {
             MaybeTls::Plain(stream) => {
                 let opening = self.encryption.open(stream, bolt.limits.handshake_timeout);
                 opening.await.map_err(|error| match error {
-                    Unopened::Gone(_) => ConnectionError::NeverLoggedOn,
+                    Unopened::Gone(_) => ConnectionError::NeverAuthenticated,
                     Unopened::Refused(why) => ConnectionError::Handshake(why),
                 })?
             }

@@ -46,7 +46,7 @@ impl WebPages {
 }
 
 impl PagePolicy for WebPages {
-    fn refusal(&self, origin: &str, host: &str) -> Option<String> {
+    fn rejection(&self, origin: &str, host: &str) -> Option<String> {
         let is_allowed = |allowed: &String| allowed == ALL || allowed.eq_ignore_ascii_case(origin);
         if self.allowed.iter().any(is_allowed) || self.is_own(origin, host) {
             return None;

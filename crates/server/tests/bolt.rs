@@ -10,7 +10,7 @@ use std::sync::Arc;
 use common::SETTINGS;
 use samyama_api::{Auth, TransactionOptions};
 use samyama_bolt::Version;
-use samyama_bolt::client::{Client, Introduction, Response};
+use samyama_bolt::client::{Client, ClientOptions, Response};
 use samyama_config::Config;
 use samyama_graph::{Map, Value};
 use samyama_server::Node;
@@ -105,7 +105,7 @@ fn on_runtime<T>(work: impl Future<Output = T>) -> T {
 async fn connect(node: &Node) -> Client {
     let address = node.addresses().bolt.expect("it listens");
     let stream = tokio::net::TcpStream::connect(address).await.expect("it accepts");
-    let introduction = Introduction {
+    let introduction = ClientOptions {
         versions: vec![Version::new(5, 8)],
         user_agent: Arc::from("test"),
         utc_patch: true,

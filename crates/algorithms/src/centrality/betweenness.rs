@@ -25,7 +25,7 @@ input! {
 }
 
 pub fn betweenness(input: Betweenness<'_>, job: &Computation<'_>) -> Result<Vec<f64>, ExecError> {
-    let graph = input.graph.require_plain_weights(job)?;
+    let graph = input.graph.validate_weights(job)?;
     if graph.weights.is_some_and(|weights| weights.contains(&0.0)) {
         return Err(job.failed("cannot count shortest paths through a relationship with weight 0"));
     }
@@ -36,7 +36,7 @@ pub fn betweenness(input: Betweenness<'_>, job: &Computation<'_>) -> Result<Vec<
         let mut random = Xoshiro256PlusPlus::seed_from_u64(input.seed as u64);
         let key = |node: &usize| (random.random::<f64>().ln() / graph.adjacency.degree(*node) as f64, *node);
         let mut keyed: Vec<_> = sources.iter().map(key).collect();
-        keyed.sort_unstable_by(|one, other| other.0.total_cmp(&one.0));
+        keyed.sort_unstable_by(|a, b| b.0.total_cmp(&a.0));
         sources = keyed[..samples].iter().map(|(_, node)| *node).collect();
     }
     let new_search = || BrandesSearch::new(graph.node_count());

@@ -26,7 +26,7 @@ pub fn closeness(input: Closeness<'_>, job: &Computation<'_>) -> Result<Vec<f64>
     let sums = job.in_parallel(&mut vec![(); count], SOURCES, || DistanceSums::new(count), search)?;
     let score = |node: usize| {
         let [sources, distance] =
-            [0, 1].map(|part| sums.iter().map(|one| one.sums[node][part]).sum::<u64>() as f64);
+            [0, 1].map(|part| sums.iter().map(|partial| partial.sums[node][part]).sum::<u64>() as f64);
         let scale = if is_scaled { sources / (count - 1) as f64 } else { 1.0 };
         if distance > 0.0 { sources / distance * scale } else { 0.0 }
     };

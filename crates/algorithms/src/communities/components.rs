@@ -67,29 +67,30 @@ pub fn strong(input: StrongComponents<'_>, job: &Computation<'_>) -> Result<Vec<
     const NEW: u32 = u32::MAX;
     const DONE: u32 = u32::MAX - 1;
     let adjacency = input.graph.adjacency;
-    // `places` has the index of each node in `open`, and `starts` the indexes at which a component may begin.
-    let (mut places, mut components) = (vec![NEW; adjacency.node_count()], vec![0; adjacency.node_count()]);
+    // `positions` has the index of each node in `open`, and `starts` the indexes at which a component may begin.
+    let (mut positions, mut components) =
+        (vec![NEW; adjacency.node_count()], vec![0; adjacency.node_count()]);
     let (mut open, mut starts, mut path) = (Vec::<u32>::new(), Vec::new(), Vec::new());
     for root in 0..adjacency.node_count() as u32 {
-        let mut entered = (places[root as usize] == NEW).then_some(root);
+        let mut entered = (positions[root as usize] == NEW).then_some(root);
         loop {
             job.step(0)?;
             if let Some(node) = entered.take() {
-                places[node as usize] = open.len() as u32;
+                positions[node as usize] = open.len() as u32;
                 starts.push(open.len() as u32);
                 open.push(node);
                 path.push((node, adjacency.neighbors(node as usize).iter()));
             }
             let Some((node, targets)) = path.last_mut() else { break };
             if let Some(&target) = targets.next() {
-                let place = places[target as usize];
-                entered = (place == NEW).then_some(target);
-                while starts.pop_if(|start| *start > place).is_some() {}
+                let position = positions[target as usize];
+                entered = (position == NEW).then_some(target);
+                while starts.pop_if(|start| *start > position).is_some() {}
                 continue;
             }
-            if let Some(start) = starts.pop_if(|start| *start == places[*node as usize]) {
+            if let Some(start) = starts.pop_if(|start| *start == positions[*node as usize]) {
                 for member in open.drain(start as usize..) {
-                    (places[member as usize], components[member as usize]) = (DONE, *node);
+                    (positions[member as usize], components[member as usize]) = (DONE, *node);
                 }
             }
             path.pop();

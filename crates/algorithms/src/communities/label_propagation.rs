@@ -23,7 +23,7 @@ pub fn propagate(
     input: LabelPropagation<'_>,
     job: &Computation<'_>,
 ) -> Result<(Vec<i64>, usize, bool), ExecError> {
-    let (graph, rounds) = (input.graph.require_plain_weights(job)?, input.rounds);
+    let (graph, rounds) = (input.graph.validate_weights(job)?, input.rounds);
     let node_weights = input.node_weights;
     let node_weight = |node| {
         node_weights.map(|weights| weights.number(node)).filter(|weight| !weight.is_nan()).unwrap_or(1.0)
@@ -52,7 +52,7 @@ pub fn propagate(
             graph
                 .edges(node)
                 .for_each(|(target, weight)| votes.add(labels[target], weight * node_weight(target)));
-            let best = votes.drain().max_by(|one, other| one.1.total_cmp(&other.1).then(other.0.cmp(&one.0)));
+            let best = votes.drain().max_by(|a, b| a.1.total_cmp(&b.1).then(b.0.cmp(&a.0)));
             if let Some((label, _)) = best {
                 has_changed |= std::mem::replace(&mut labels[node], label) != label;
             }

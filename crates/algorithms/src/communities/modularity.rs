@@ -31,7 +31,7 @@ input! {
 
 /// A directed graph is treated as an undirected one.
 pub fn levels(input: ModularityLevels<'_>, job: &Computation<'_>) -> Result<Hierarchy, ExecError> {
-    let (directed, seeds) = (input.graph.require_plain_weights(job)?, Seeds::of(input.seeds, job)?);
+    let (directed, seeds) = (input.graph.validate_weights(job)?, Seeds::of(input.seeds, job)?);
     let undirected =
         directed.reversed(job)?.map(|reversed| directed.joined(reversed.borrow(), job)).transpose()?;
     let graph = undirected.as_ref().map_or(directed, OwnedTopology::borrow);
@@ -45,7 +45,7 @@ pub fn levels(input: ModularityLevels<'_>, job: &Computation<'_>) -> Result<Hier
     };
     let start = seeds.map_or_else(|| singletons(graph.node_count()), Seeds::partition);
     let (mut found, has_converged) = search.ascend(graph, start, job)?;
-    search.correct(graph, &mut found, job)?;
+    search.refine_final_level(graph, &mut found, job)?;
     let ids = found.iter().map(|(communities, _)| community_ids(communities, seeds)).collect();
     Ok((ids, found.iter().map(|(_, modularity)| *modularity).collect(), has_converged))
 }
@@ -126,7 +126,7 @@ impl ModularitySearch {
     /// Lets individual nodes leave the final communities, which they joined as part of a group. This gains a
     /// few percent when community structure is weak. Louvain's lower levels are then split so that they still
     /// refine the final one.
-    fn correct(
+    fn refine_final_level(
         &self,
         graph: Topology<'_>,
         found: &mut [Partition],

@@ -86,17 +86,17 @@ impl<'a, 'c> Level<'a, 'c> {
                 others.for_each(|(target, weight)| votes.add(communities[target], weight));
                 let (own, strength) = (communities[node], self.strengths[node]);
                 volumes[own as usize] -= strength;
-                let price = strength * self.penalty;
-                let staying = votes.weight_of(own) - price * volumes[own as usize];
-                let (best, gain) = votes.drain().fold((own, staying), |best, (community, weight)| {
+                let cost = strength * self.penalty;
+                let stay_gain = votes.weight_of(own) - cost * volumes[own as usize];
+                let (best, gain) = votes.drain().fold((own, stay_gain), |best, (community, weight)| {
                     // Volumes are nonnegative, so skip the lookup unless the weight alone could win.
                     let gain =
-                        if weight > best.1 { weight - price * volumes[community as usize] } else { weight };
+                        if weight > best.1 { weight - cost * volumes[community as usize] } else { weight };
                     if gain > best.1 { (community, gain) } else { best }
                 });
                 volumes[best as usize] += strength;
                 if best != own {
-                    (communities[node], gained) = (best, gained + gain - staying);
+                    (communities[node], gained) = (best, gained + gain - stay_gain);
                     for &target in self.graph.adjacency.neighbors(node) {
                         is_due[target as usize] |= communities[target as usize] != best;
                     }
@@ -144,7 +144,7 @@ impl<'a, 'c> Level<'a, 'c> {
                 (gain >= 0.0 && is_well_connected(part as usize))
                     .then(|| (part as usize, weight, gain - randomness * (-random.random::<f64>().ln()).ln()))
             });
-            if let Some((part, weight, _)) = candidates.max_by(|one, other| one.2.total_cmp(&other.2)) {
+            if let Some((part, weight, _)) = candidates.max_by(|a, b| a.2.total_cmp(&b.2)) {
                 (parts[node], is_alone[part]) = (part as u32, false);
                 volumes[part] += strength;
                 cuts[part] += cuts[node] - 2.0 * weight;
@@ -159,7 +159,7 @@ impl<'a, 'c> Level<'a, 'c> {
         members.sort_by_key(|node| parts[*node as usize]);
         let mut coarse = OwnedTopology { adjacency: Adjacency::new(true), weights: Some(Vec::new()) };
         let mut votes = Votes::new(count);
-        for part in members.chunk_by(|one, other| parts[*one as usize] == parts[*other as usize]) {
+        for part in members.chunk_by(|left, right| parts[*left as usize] == parts[*right as usize]) {
             for &node in part {
                 self.job.step(self.graph.adjacency.degree(node as usize))?;
                 self.graph.edges(node as usize).for_each(|(target, weight)| votes.add(parts[target], weight));

@@ -96,15 +96,15 @@ input! {
 
 /// Returns the paths in order of cost.
 pub fn dijkstra(input: Dijkstra<'_>, job: &Computation<'_>) -> Result<ForestOutput, ExecError> {
-    let graph = input.graph.require_plain_weights(job)?;
+    let graph = input.graph.validate_weights(job)?;
     let Dijkstra { targets, coordinates, .. } = input;
     let goal = coordinates.as_ref().zip(targets.as_ref().and_then(|targets| targets.first().copied()));
     // A node without coordinates gets an estimate of 0, which is always admissible.
     let estimate = |node: usize| {
         goal.map_or(0.0, |(axes, goal)| {
-            let place = |node| [axes[0].number(node), axes[1].number(node)];
-            if place(node).into_iter().chain(place(goal)).all(f64::is_finite) {
-                haversine(place(node), place(goal))
+            let position = |node| [axes[0].number(node), axes[1].number(node)];
+            if position(node).into_iter().chain(position(goal)).all(f64::is_finite) {
+                haversine(position(node), position(goal))
             } else {
                 0.0
             }

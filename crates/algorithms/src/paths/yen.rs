@@ -36,7 +36,7 @@ input! {
 
 /// Returns the paths in order of cost.
 pub fn yen(input: Yen<'_>, job: &Computation<'_>) -> Result<ForestOutput, ExecError> {
-    let graph = input.graph.require_plain_weights(job)?;
+    let graph = input.graph.validate_weights(job)?;
     let (target, wanted) = (input.target, input.k);
     let (mut search, mut is_used) = (DijkstraSearch::new(graph), vec![false; graph.node_count()]);
     let mut complete = |start: &[YenStep], excluded: Vec<usize>| -> Result<Option<YenCandidate>, ExecError> {

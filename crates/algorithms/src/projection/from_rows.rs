@@ -180,11 +180,11 @@ fn entry_of<'t, T: Default>(
     job: &Computation<'_>,
 ) -> Result<&'t mut T, ExecError> {
     if name.len() > NAME_BYTES_MAX || (table.len() >= NAMES_MAX && !table.contains_key(name)) {
-        let why = format!(
+        let reason = format!(
             "a projection can have at most {NAMES_MAX} labels, types and keys, each of at most \
              {NAME_BYTES_MAX} bytes"
         );
-        return Err(job.failed(&why));
+        return Err(job.failed(&reason));
     }
     Ok(table.entry(Arc::clone(name)).or_default())
 }
@@ -228,7 +228,7 @@ impl RowProjection {
             let weights = entry_of(&mut rows.properties, key, job)?;
             job.grow_by(2 * size_of::<f64>() * (rows.ends.len() + 1 - weights.len()))?;
             weights.resize(rows.ends.len(), f64::NAN);
-            weights.push(relationship_weight(key, value, f64::NAN).map_err(|why| job.failed(&why))?);
+            weights.push(relationship_weight(key, value, f64::NAN).map_err(|reason| job.failed(&reason))?);
         }
         rows.ends.push(ends);
         job.grow_by(ENTRY_BYTES)
@@ -277,7 +277,7 @@ impl RowProjection {
                 .collect();
             let weights: Vec<_> = rows.properties.values().map(Vec::as_slice).collect();
             let is_undirected = undirected.contains(&"*") || undirected.contains(&&*name);
-            let arrays = RelationshipArrays::of_ends(
+            let arrays = RelationshipArrays::from_endpoints(
                 ids.len(),
                 &ends,
                 &weights,

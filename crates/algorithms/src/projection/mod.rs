@@ -23,7 +23,7 @@ fn check_node_count(count: usize, job: &Computation<'_>) -> Result<(), ExecError
 
 fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> Result<Array, ExecError> {
     let is_rounded =
-        |value: &&Value| matches!(value, Value::Integer(one) if *one as f64 as i128 != i128::from(*one));
+        |value: &&Value| matches!(value, Value::Integer(n) if *n as f64 as i128 != i128::from(*n));
     if let Some(integer) = values.iter().find(is_rounded)
         && values.iter().any(|value| matches!(value, Value::Float(_)))
     {
@@ -32,7 +32,7 @@ fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> 
             "node property `{key}` mixes floats with {integer}, which a float cannot represent exactly"
         )));
     }
-    Array::of_property(values).map_err(|value| {
+    Array::from_property(values).map_err(|value| {
         job.failed(&format!(
             "the node property `{key}` must contain only numbers, or only lists of numbers, got {:.60}",
             excerpt(&value)
@@ -42,6 +42,7 @@ fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> 
 
 /// Returns an error message if the value is neither a number nor null.
 fn relationship_weight(key: &str, value: &Value, default: f64) -> Result<f64, String> {
-    let wrong = || format!("the relationship property `{key}` must be a number, got {:.60}", excerpt(value));
-    if value.is_null() { Ok(default) } else { value.as_f64().ok_or_else(wrong) }
+    let invalid =
+        || format!("the relationship property `{key}` must be a number, got {:.60}", excerpt(value));
+    if value.is_null() { Ok(default) } else { value.as_f64().ok_or_else(invalid) }
 }

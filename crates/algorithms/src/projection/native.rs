@@ -166,7 +166,7 @@ pub fn relationships(
             piece[0] = scan.read(&ids[number * CHUNK_NODES..ids.len().min((number + 1) * CHUNK_NODES)]);
         },
     )?;
-    let pieces = pieces.into_iter().collect::<Result<Vec<_>, _>>().map_err(|why| job.failed(&why))?;
+    let pieces = pieces.into_iter().collect::<Result<Vec<_>, _>>().map_err(|reason| job.failed(&reason))?;
     let is_undirected = input.orientation == "UNDIRECTED";
     concatenated(pieces, is_undirected, scan.properties.len(), job).map(RelationshipArrays::into_output)
 }
@@ -179,12 +179,12 @@ impl ProjectedType<'_> {
             found.clear();
             for &direction in self.directions {
                 for entry in self.graph.adjacency(NodeId(id as u64), direction, self.type_id).flatten() {
-                    match self.index.find(entry.neighbour().0 as i64) {
+                    match self.index.find(entry.neighbor().0 as i64) {
                         Some(target) => found.push((target, entry.relationship())),
                         None if self.validates => {
                             return Err(format!(
                                 "a relationship references node {}, which is not projected",
-                                entry.neighbour().0
+                                entry.neighbor().0
                             ));
                         }
                         None => {}

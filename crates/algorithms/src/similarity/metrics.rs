@@ -42,8 +42,8 @@ impl ComparedProperty {
             let own = &mut numbers[offsets[node]..];
             job.step(own.len())?;
             job.grow_by(2 * size_of_val(own))?;
-            let has_other_length = own.is_empty() || offsets.get(1).is_some_and(|first| *first != own.len());
-            if own.iter().any(|number| !number.is_finite()) || (!is_set && has_other_length) {
+            let length_differs = own.is_empty() || offsets.get(1).is_some_and(|first| *first != own.len());
+            if own.iter().any(|number| !number.is_finite()) || (!is_set && length_differs) {
                 return Err(
                     job.failed(&format!("each node needs `{name}`, with finite numbers and the same length"))
                 );
@@ -83,18 +83,16 @@ impl ComparedProperty {
 
     /// Returns 0 where the metric is undefined, as for the cosine of a vector of zeros.
     #[inline]
-    pub fn similarity(&self, one: usize, other: usize) -> f64 {
-        let (one, other) = (self.numbers_of(one), self.numbers_of(other));
+    pub fn similarity(&self, left: usize, right: usize) -> f64 {
+        let (left, right) = (self.numbers_of(left), self.numbers_of(right));
         let similarity = match self.metric {
-            PropertyMetric::Cosine => (1.0 + sum_of(one, other, |one, other| one * other)) / 2.0,
-            PropertyMetric::Euclidean => {
-                1.0 / (1.0 + sum_of(one, other, |one, other| (one - other) * (one - other)).sqrt())
-            }
+            PropertyMetric::Cosine => (1.0 + sum_of(left, right, |a, b| a * b)) / 2.0,
+            PropertyMetric::Euclidean => 1.0 / (1.0 + sum_of(left, right, |a, b| (a - b) * (a - b)).sqrt()),
             PropertyMetric::Jaccard => {
-                let common = common_count(one, other);
-                common / ((one.len() + other.len()) as f64 - common)
+                let common = common_count(left, right);
+                common / ((left.len() + right.len()) as f64 - common)
             }
-            PropertyMetric::Overlap => common_count(one, other) / one.len().min(other.len()) as f64,
+            PropertyMetric::Overlap => common_count(left, right) / left.len().min(right.len()) as f64,
         };
         if similarity.is_nan() { 0.0 } else { similarity.clamp(0.0, 1.0) }
     }
@@ -102,21 +100,22 @@ impl ComparedProperty {
 
 /// Uses several accumulators so that the compiler can vectorize the loop.
 #[inline]
-fn sum_of(one: &[f64], other: &[f64], term: impl Fn(f64, f64) -> f64) -> f64 {
+fn sum_of(left: &[f64], right: &[f64], term: impl Fn(f64, f64) -> f64) -> f64 {
     const LANES: usize = 8;
-    let ((ones, one_rest), (others, other_rest)) = (one.as_chunks::<LANES>(), other.as_chunks::<LANES>());
+    let ((left_chunks, left_rest), (right_chunks, right_rest)) =
+        (left.as_chunks::<LANES>(), right.as_chunks::<LANES>());
     let mut sums = [0.0; LANES];
-    for (one, other) in ones.iter().zip(others) {
-        (0..LANES).for_each(|lane| sums[lane] += term(one[lane], other[lane]));
+    for (a, b) in left_chunks.iter().zip(right_chunks) {
+        (0..LANES).for_each(|lane| sums[lane] += term(a[lane], b[lane]));
     }
-    one_rest.iter().zip(other_rest).fold(sums.iter().sum(), |sum, (one, other)| sum + term(*one, *other))
+    left_rest.iter().zip(right_rest).fold(sums.iter().sum(), |sum, (a, b)| sum + term(*a, *b))
 }
 
-fn common_count(mut one: &[f64], mut other: &[f64]) -> f64 {
+fn common_count(mut left: &[f64], mut right: &[f64]) -> f64 {
     let mut count = 0.0;
-    while let (Some(&first), Some(&second)) = (one.first(), other.first()) {
+    while let (Some(&first), Some(&second)) = (left.first(), right.first()) {
         count += f64::from(first == second);
-        (one, other) = (&one[usize::from(first <= second)..], &other[usize::from(second <= first)..]);
+        (left, right) = (&left[usize::from(first <= second)..], &right[usize::from(second <= first)..]);
     }
     count
 }

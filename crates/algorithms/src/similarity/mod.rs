@@ -28,7 +28,7 @@ fn pairs(lists: impl Iterator<Item = impl Iterator<Item = Similar>>, count_max: 
     let mut all: Vec<(u32, Similar)> =
         lists.zip(0..).flat_map(|(list, node)| list.map(move |other| (node, other))).collect();
     if count_max > 0 {
-        all.sort_by(|(_, one), (_, other)| other.similarity.total_cmp(&one.similarity));
+        all.sort_by(|(_, a), (_, b)| b.similarity.total_cmp(&a.similarity));
         all.truncate(count_max);
     }
     (

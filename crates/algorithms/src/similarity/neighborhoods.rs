@@ -27,7 +27,7 @@ pub fn node_similarity(
     input: NodeSimilarity<'_>,
     job: &Computation<'_>,
 ) -> Result<(SimilarPairs, usize), ExecError> {
-    let original = input.graph.require_plain_weights(job)?;
+    let original = input.graph.validate_weights(job)?;
     let (metric, cutoff, top_k) = (input.metric, input.cutoff, input.top_k);
     let (count, degrees) = (original.node_count(), input.degree_min..=input.degree_max);
     let simple = original.simplified(job)?;
@@ -46,14 +46,14 @@ pub fn node_similarity(
     let sizes: Vec<f64> = (0..count)
         .map(|node| if degrees.contains(&graph.adjacency.degree(node)) { size(node) } else { f64::NAN })
         .collect();
-    let similarity = |common: f64, one: f64, other: f64| {
+    let similarity = |common: f64, left: f64, right: f64| {
         common
             / if is_cosine {
-                one * other
+                left * right
             } else if is_jaccard {
-                one + other - common
+                left + right - common
             } else {
-                one.min(other)
+                left.min(right)
             }
     };
     let mut lists = vec![Vec::new(); count];
@@ -75,10 +75,10 @@ pub fn node_similarity(
                     }
                 }
                 // Only this cutoff admits nodes with no common neighbor, and the first few suffice.
-                let strangers = (0..count).filter(|other| common[*other] == 0.0 && !sizes[*other].is_nan());
+                let unrelated = (0..count).filter(|other| common[*other] == 0.0 && !sizes[*other].is_nan());
                 let wanted = if cutoff == 0.0 { top_k.saturating_add(1) } else { 0 };
                 found.extend(
-                    strangers.take(wanted).map(|other| Similar { node: other as u32, similarity: 0.0 }),
+                    unrelated.take(wanted).map(|other| Similar { node: other as u32, similarity: 0.0 }),
                 );
                 found.retain_mut(|other| {
                     let shared = std::mem::take(&mut common[other.node as usize]);

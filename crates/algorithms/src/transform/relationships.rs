@@ -21,9 +21,9 @@ impl ParallelMerge {
     pub fn new(aggregations: Option<&[&str]>) -> Self {
         let named = |&name: &&str| {
             let combine: Combine = match name {
-                "SUM" | "COUNT" => |one, other| one + other,
-                "MIN" => |one, other| if one.is_nan() || one < other { one } else { other },
-                "MAX" => |one, other| if one.is_nan() || one > other { one } else { other },
+                "SUM" | "COUNT" => |a, b| a + b,
+                "MIN" => |a, b| if a.is_nan() || a < b { a } else { b },
+                "MAX" => |a, b| if a.is_nan() || a > b { a } else { b },
                 _ => |first, _| first,
             };
             (name == "COUNT", combine)
@@ -58,7 +58,7 @@ impl RelationshipArrays {
         merge: &ParallelMerge,
         value: impl Fn(usize, R) -> Result<f64, E>,
     ) -> Result<(), E> {
-        let runs = || found.chunk_by(|one, other| merge.properties.is_some() && one.0 == other.0);
+        let runs = || found.chunk_by(|a, b| merge.properties.is_some() && a.0 == b.0);
         self.adjacency.targets.extend(runs().map(|run| run[0].0));
         self.adjacency.end_node();
         for (property, values) in self.properties.iter_mut().enumerate() {
@@ -74,7 +74,7 @@ impl RelationshipArrays {
     }
 
     /// Sorts relationships by source. Property arrays shorter than `ends` are padded with NaN.
-    pub fn of_ends(
+    pub fn from_endpoints(
         node_count: usize,
         ends: &[(u32, u32)],
         properties: &[&[f64]],
@@ -87,18 +87,18 @@ impl RelationshipArrays {
                 .into_iter()
                 .take(1 + usize::from(is_undirected))
         };
-        let mut places = vec![0; node_count + 2];
-        ends.iter().enumerate().flat_map(both).for_each(|(source, ..)| places[source as usize + 2] += 1);
-        (2..places.len()).for_each(|index| places[index] += places[index - 1]);
-        let mut entries = vec![(0, 0); places[node_count + 1]];
+        let mut positions = vec![0; node_count + 2];
+        ends.iter().enumerate().flat_map(both).for_each(|(source, ..)| positions[source as usize + 2] += 1);
+        (2..positions.len()).for_each(|index| positions[index] += positions[index - 1]);
+        let mut entries = vec![(0, 0); positions[node_count + 1]];
         for (source, target, index) in ends.iter().enumerate().flat_map(both) {
             job.step(0)?;
-            entries[places[source as usize + 1]] = (target, index);
-            places[source as usize + 1] += 1;
+            entries[positions[source as usize + 1]] = (target, index);
+            positions[source as usize + 1] += 1;
         }
         let mut arrays = Self::new(is_undirected, properties.len());
         for node in 0..node_count {
-            let own = &mut entries[places[node]..places[node + 1]];
+            let own = &mut entries[positions[node]..positions[node + 1]];
             job.step(own.len())?;
             own.sort_unstable();
             let value = |property: usize, index| {
@@ -135,7 +135,7 @@ pub fn connect(input: Connect<'_>, job: &Computation<'_>) -> Result<Relationship
     let ends: Vec<_> =
         sources.iter().zip(targets).map(|(source, target)| (*source as u32, *target as u32)).collect();
     let (properties, is_undirected) = (input.properties, input.undirected);
-    RelationshipArrays::of_ends(
+    RelationshipArrays::from_endpoints(
         input.count,
         &ends,
         &properties,

@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use crate::chunk::{Dechunker, begin_message, end_message};
 use crate::failure::read_failure;
 use crate::handshake;
-use crate::limits::{ANSWER_BYTES_MAX, ANSWER_NESTING_DEPTH_MAX, FLUSH_BYTES, IDLE_BUFFER_BYTES};
+use crate::limits::{FLUSH_BYTES, IDLE_BUFFER_BYTES, RESPONSE_BYTES_MAX, RESPONSE_NESTING_DEPTH_MAX};
 use crate::message::{FORWARD, Summary, tag, write_options, write_request_run};
 use crate::packstream::{DecodeError, Decoder, EncodeError, Encoder, Interner, UtcOnly, Zones};
 use crate::version::{Dialect, Version};
@@ -36,7 +36,7 @@ pub enum ClientError {
     NoMemory,
     /// The server rejected the login, for example because of a wrong password.
     #[error("{}: {}", .0.code, .0.message)]
-    Refused(Failure),
+    Rejected(Failure),
 }
 
 #[derive(Debug)]
@@ -50,7 +50,7 @@ pub enum Response<'a> {
 
 /// Handshake and login parameters.
 #[derive(Clone, Debug)]
-pub struct Introduction {
+pub struct ClientOptions {
     /// Up to four acceptable versions, in order of preference.
     pub versions: Vec<Version>,
     pub user_agent: Arc<str>,
@@ -70,11 +70,11 @@ pub struct Client<S = TcpStream> {
     /// The last message read.
     current: Vec<u8>,
     /// Read timeout while a response is pending. The server must send keep-alives.
-    silence_max: Option<Duration>,
+    read_timeout: Option<Duration>,
 }
 
-fn credentials(introduction: &Introduction) -> Vec<(&'static str, Value)> {
-    let Auth { scheme, principal, credentials } = &introduction.auth;
+fn credentials(client_config: &ClientOptions) -> Vec<(&'static str, Value)> {
+    let Auth { scheme, principal, credentials } = &client_config.auth;
     let given = [("principal", principal), ("credentials", credentials)];
     let given = given.into_iter().filter_map(|(key, text)| Some((key, text.clone()?)));
     let scheme = ("scheme", Arc::clone(scheme));
@@ -83,11 +83,11 @@ fn credentials(introduction: &Introduction) -> Vec<(&'static str, Value)> {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// Performs the handshake and logs in.
-    pub async fn connect(mut stream: S, introduction: &Introduction) -> Result<Self, ClientError> {
-        stream.write_all(&handshake::proposal_of(&introduction.versions)).await?;
+    pub async fn connect(mut stream: S, client_config: &ClientOptions) -> Result<Self, ClientError> {
+        stream.write_all(&handshake::encode_proposals(&client_config.versions)).await?;
         stream.flush().await?;
-        let mut answer = [0; 4];
-        stream.read_exact(&mut answer).await.map_err(|error| match error.kind() {
+        let mut response = [0; 4];
+        stream.read_exact(&mut response).await.map_err(|error| match error.kind() {
             io::ErrorKind::UnexpectedEof => ClientError::Protocol(
                 "the server closed the connection without responding; if it requires TLS, use bolt+s:// or \
                  neo4j+s://"
@@ -95,14 +95,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
             ),
             _ => error.into(),
         })?;
-        if answer == *b"HTTP" {
+        if response == *b"HTTP" {
             return Err(ClientError::Protocol(
                 "this is an HTTP port; use the Bolt port (listen.bolt)".into(),
             ));
         }
-        let Some(version) = handshake::chosen(answer).filter(|one| introduction.versions.contains(one))
+        let Some(version) =
+            handshake::chosen(response).filter(|selected| client_config.versions.contains(selected))
         else {
-            let versions: Vec<_> = introduction.versions.iter().map(Version::to_string).collect();
+            let versions: Vec<_> = client_config.versions.iter().map(Version::to_string).collect();
             return Err(ClientError::Protocol(format!(
                 "the server does not speak Bolt {}",
                 versions.join(" or ")
@@ -111,16 +112,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let mut client = Client {
             stream,
             version,
-            dialect: Dialect::of(version, introduction.utc_patch).without_placeholders(),
+            dialect: Dialect::of(version, client_config.utc_patch).without_placeholders(),
             dechunker: Dechunker::new(),
             interner: Interner::new(),
             out: Vec::new(),
             current: Vec::new(),
-            silence_max: None,
+            read_timeout: None,
         };
-        client.send_hello(introduction);
+        client.send_hello(client_config);
         if version.has_logon() {
-            client.send_map(tag::LOGON, &credentials(introduction));
+            client.send_map(tag::LOGON, &credentials(client_config));
         }
         client.flush().await?;
         client.expect_success().await?;
@@ -131,8 +132,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     }
 
     /// Sets the read timeout. The server must send keep-alives.
-    pub fn set_silence_max(&mut self, silence_max: Duration) {
-        self.silence_max = Some(silence_max);
+    pub fn set_read_timeout(&mut self, read_timeout: Duration) {
+        self.read_timeout = Some(read_timeout);
     }
 
     pub fn version(&self) -> Version {
@@ -144,16 +145,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.stream
     }
 
-    fn send_hello(&mut self, introduction: &Introduction) {
-        let mut pairs = vec![("user_agent", Value::String(Arc::clone(&introduction.user_agent)))];
+    fn send_hello(&mut self, client_config: &ClientOptions) {
+        let mut pairs = vec![("user_agent", Value::String(Arc::clone(&client_config.user_agent)))];
         if !self.version.has_logon() {
-            pairs.extend(credentials(introduction));
+            pairs.extend(credentials(client_config));
         }
         if self.version.is_at_least(5, 3) {
             let agent = Map::from_pairs([(Arc::from("product"), Value::from("samyama"))]);
             pairs.push(("bolt_agent", agent.into()));
         }
-        if introduction.utc_patch && !self.version.is_at_least(5, 0) {
+        if client_config.utc_patch && !self.version.is_at_least(5, 0) {
             pairs.push(("patch_bolt", vec![Value::from("utc")].into()));
         }
         self.send_map(tag::HELLO, &pairs);
@@ -263,11 +264,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
 
     pub async fn flush(&mut self) -> io::Result<()> {
         for chunk in self.out.chunks(FLUSH_BYTES) {
-            unless_silent(self.silence_max, self.stream.write_all(chunk)).await?;
+            with_read_timeout(self.read_timeout, self.stream.write_all(chunk)).await?;
         }
         self.out.clear();
         self.out.shrink_to(IDLE_BUFFER_BYTES);
-        unless_silent(self.silence_max, self.stream.flush()).await
+        with_read_timeout(self.read_timeout, self.stream.flush()).await
     }
 
     /// Waits for the next response.
@@ -284,7 +285,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.current.clear();
         self.current.shrink_to(IDLE_BUFFER_BYTES);
         loop {
-            if let Some(message) = self.dechunker.next_message(ANSWER_BYTES_MAX).map_err(|_| too_long())? {
+            if let Some(message) = self.dechunker.next_message(RESPONSE_BYTES_MAX).map_err(|_| too_long())? {
                 // The message is copied, because the borrow checker does not allow a borrow from inside the
                 // loop to be returned.
                 self.current.extend_from_slice(message);
@@ -298,7 +299,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
                 return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
             }
         }
-        let mut decoder = Decoder::new(&self.current, ANSWER_NESTING_DEPTH_MAX, &mut self.interner, &UtcOnly);
+        let mut decoder =
+            Decoder::new(&self.current, RESPONSE_NESTING_DEPTH_MAX, &mut self.interner, &UtcOnly);
         let (tag, _) = decoder.structure()?;
         match tag {
             tag::RECORD => Ok(Response::Record(decoder.remaining())),
@@ -310,25 +312,25 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     }
 
     async fn read(&mut self) -> io::Result<usize> {
-        unless_silent(self.silence_max, self.stream.read_buf(self.dechunker.roomy_buffer())).await
+        with_read_timeout(self.read_timeout, self.stream.read_buf(self.dechunker.reserve_buffer())).await
     }
 
     async fn expect_success(&mut self) -> Result<Map, ClientError> {
         match self.response().await? {
             Response::Success(map) => Ok(map),
-            Response::Failure(failure) => Err(ClientError::Refused(failure)),
+            Response::Failure(failure) => Err(ClientError::Rejected(failure)),
             other => Err(ClientError::Protocol(format!("expected SUCCESS, got {other:?}"))),
         }
     }
 }
 
-async fn unless_silent<T>(
-    silence_max: Option<Duration>,
+async fn with_read_timeout<T>(
+    read_timeout: Option<Duration>,
     io: impl Future<Output = io::Result<T>>,
 ) -> io::Result<T> {
-    let Some(silence_max) = silence_max else { return io.await };
-    let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "the server stopped responding");
-    tokio::time::timeout(silence_max, io).await.map_err(silent)?
+    let Some(read_timeout) = read_timeout else { return io.await };
+    let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "the server stopped responding");
+    tokio::time::timeout(read_timeout, io).await.map_err(timed_out)?
 }
 
 /// Decodes the records of a connection.
@@ -352,7 +354,7 @@ impl RecordReader {
         let mut reserve =
             |bytes: usize| memory.charge(bytes - std::mem::replace(&mut charged, bytes)).is_ok();
         let mut decoder =
-            Decoder::new(record, ANSWER_NESTING_DEPTH_MAX, &mut self.interner, self.zones.as_ref())
+            Decoder::new(record, RESPONSE_NESTING_DEPTH_MAX, &mut self.interner, self.zones.as_ref())
                 .with_entities()
                 .with_memory(&mut reserve);
         let length = decoder.list()?;
@@ -366,5 +368,5 @@ impl RecordReader {
 }
 
 fn too_long() -> ClientError {
-    ClientError::Protocol(format!("a response is longer than {ANSWER_BYTES_MAX} bytes"))
+    ClientError::Protocol(format!("a response is longer than {RESPONSE_BYTES_MAX} bytes"))
 }

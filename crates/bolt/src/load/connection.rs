@@ -12,7 +12,7 @@ use super::request::{Random, Requests};
 use super::tally::SharedTally;
 use crate::chunk::{Dechunker, begin_message, end_message};
 use crate::failure::read_failure;
-use crate::limits::{ANSWER_NESTING_DEPTH_MAX, MESSAGE_BYTES_MAX};
+use crate::limits::{MESSAGE_BYTES_MAX, RESPONSE_NESTING_DEPTH_MAX};
 use crate::message::tag;
 use crate::packstream::{Decoder, Encoder, Interner, UtcOnly};
 
@@ -60,13 +60,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
     /// Sends requests until the window ends or the request limit is reached, then waits for all responses.
     /// Returns early on disconnect.
     pub async fn run(mut self, tally: SharedTally) {
-        if let Err(error) = self.converse(&tally).await {
+        if let Err(error) = self.run_requests(&tally).await {
             let lost = self.in_flight.len() as u64;
             tally.borrow_mut().connection_lost(&error.to_string(), lost);
         }
     }
 
-    async fn converse(&mut self, tally: &SharedTally) -> io::Result<()> {
+    async fn run_requests(&mut self, tally: &SharedTally) -> io::Result<()> {
         loop {
             let now = Instant::now();
             let refills = self.in_flight.len() <= self.depth / 2;
@@ -85,14 +85,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
             if self.in_flight.is_empty() && self.awaited != Awaited::Reset {
                 return Ok(());
             }
-            if self.stream.read_buf(self.dechunker.roomy_buffer()).await? == 0 {
+            if self.stream.read_buf(self.dechunker.reserve_buffer()).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
-            self.take_answers(tally)?;
+            self.read_responses(tally)?;
         }
     }
 
-    fn take_answers(&mut self, tally: &SharedTally) -> io::Result<()> {
+    fn read_responses(&mut self, tally: &SharedTally) -> io::Result<()> {
         let now = Instant::now();
         let mut tally = tally.borrow_mut();
         loop {
@@ -107,7 +107,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
                 (Some(tag::SUCCESS), Awaited::Pull) => {
                     self.awaited = Awaited::Run;
                     if let Some(sent) = self.in_flight.pop_front() {
-                        tally.answered(sent, now);
+                        tally.completed(sent, now);
                     }
                 }
                 (Some(tag::SUCCESS), Awaited::Reset) => {
@@ -132,7 +132,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
 
 fn failure_code(message: &[u8]) -> String {
     let mut interner = Interner::new();
-    let mut decoder = Decoder::new(message, ANSWER_NESTING_DEPTH_MAX, &mut interner, &UtcOnly);
+    let mut decoder = Decoder::new(message, RESPONSE_NESTING_DEPTH_MAX, &mut interner, &UtcOnly);
     let failure = decoder.structure().and_then(|_| decoder.dictionary()).map(read_failure);
     failure.map_or_else(|error| format!("unreadable failure: {error}"), |failure| failure.code)
 }

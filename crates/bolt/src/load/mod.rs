@@ -30,7 +30,7 @@ use tokio::task::LocalSet;
 use self::connection::Driver;
 use self::request::Requests;
 use self::tally::LoadCounters;
-use crate::client::{Client, ClientError, Introduction};
+use crate::client::{Client, ClientError, ClientOptions};
 use crate::version::Version;
 
 pub use self::connect::{Connect, Plain};
@@ -137,13 +137,13 @@ async fn connect_all<C: Connect>(
         let address = &spec.addresses[number % spec.addresses.len()];
         let failed = |error| LoadError::Connect { address: address.clone(), error };
         let stream = connect.connect(address).await.map_err(|error| failed(error.into()))?;
-        let introduction = Introduction {
+        let client_config = ClientOptions {
             versions: vec![Version::new(5, 8)],
             user_agent: Arc::from("samyama-load/0.1"),
             utc_patch: false,
             auth: spec.auth(),
         };
-        let client = Client::connect(stream, &introduction).await.map_err(failed)?;
+        let client = Client::connect(stream, &client_config).await.map_err(failed)?;
         streams.push((number, client.into_stream()));
     }
     Ok(streams)

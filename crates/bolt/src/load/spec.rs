@@ -86,9 +86,9 @@ impl Spec {
 
     /// Checks that everything is within its limits.
     pub(super) fn check(&self) -> Result<(), String> {
-        let within = |name: &str, value: usize, most: usize| match value {
-            value if (1..=most).contains(&value) => Ok(()),
-            value => Err(format!("{name} must be from 1 to {most}, got {value}")),
+        let within = |name: &str, value: usize, maximum: usize| match value {
+            value if (1..=maximum).contains(&value) => Ok(()),
+            value => Err(format!("{name} must be from 1 to {maximum}, got {value}")),
         };
         if self.addresses.is_empty() {
             return Err("addresses is empty: specify at least one host:port".into());

@@ -22,7 +22,7 @@ pub(super) struct LoadCounters {
     latency_us: Histogram<u32>,
     per_second: Vec<u64>,
     connections_lost: u64,
-    last_answer: Option<Instant>,
+    last_response: Option<Instant>,
     pub cpu_ns: u64,
 }
 
@@ -71,12 +71,12 @@ impl LoadCounters {
         self.window.from <= now && now < self.window.until
     }
 
-    pub fn answered(&mut self, sent: Instant, now: Instant) {
+    pub fn completed(&mut self, sent: Instant, now: Instant) {
         if !self.counts(now) {
             return;
         }
         self.operations += 1;
-        self.last_answer = Some(now);
+        self.last_response = Some(now);
         let latency_us = u64::try_from((now - sent).as_micros()).unwrap_or(u64::MAX);
         self.latency_us.saturating_record(latency_us);
         let second = (now - self.window.from).as_secs() as usize;
@@ -98,9 +98,9 @@ impl LoadCounters {
         }
     }
 
-    pub fn connection_lost(&mut self, why: &str, in_flight: u64) {
+    pub fn connection_lost(&mut self, reason: &str, in_flight: u64) {
         self.connections_lost += 1;
-        *self.errors.entry(format!("connection lost: {why}")).or_default() += in_flight.max(1);
+        *self.errors.entry(format!("connection lost: {reason}")).or_default() += in_flight.max(1);
     }
 
     /// Takes the counters, leaving `shared` empty.
@@ -118,7 +118,7 @@ impl LoadCounters {
             latency_us: histogram(),
             per_second: vec![0; duration_ms.div_ceil(1000) as usize],
             connections_lost: 0,
-            last_answer: None,
+            last_response: None,
             cpu_ns: 0,
         }
     }
@@ -126,7 +126,7 @@ impl LoadCounters {
     /// Computes the report from the counts of all threads. `is_counted` means that the number of requests was
     /// limited, so the load may have ended before `duration` was over.
     pub fn report(tallies: Vec<LoadCounters>, mut duration: Duration, is_counted: bool) -> Report {
-        let took = tallies.iter().filter_map(|tally| Some(tally.last_answer? - tally.window.from)).max();
+        let took = tallies.iter().filter_map(|tally| Some(tally.last_response? - tally.window.from)).max();
         if let Some(took) = took.filter(|_| is_counted) {
             duration = took;
         }

@@ -91,7 +91,7 @@ pub(super) fn read_options(
         }
         Ok(())
     })?;
-    check_notification_filter(&options).map_err(DecodeError::BeyondLimit)?;
+    check_notification_filter(&options).map_err(DecodeError::LimitExceeded)?;
     Ok(options)
 }
 

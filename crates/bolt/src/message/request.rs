@@ -85,9 +85,9 @@ impl Request {
         match read_fields(kind, decoder, limits, from_member)
             .and_then(|request| decoder.finish().map(|()| request))
         {
-            Err(error) if error.concerns_one_value() => {
+            Err(error) if error.is_recoverable() => {
                 let (code, gql_status) = match error {
-                    DecodeError::BeyondLimit(_) => (codes::INVALID_REQUEST, gql::PROTOCOL_ERROR),
+                    DecodeError::LimitExceeded(_) => (codes::INVALID_REQUEST, gql::PROTOCOL_ERROR),
                     _ => (codes::TYPE_ERROR, gql::INVALID_TYPE),
                 };
                 let failure = Failure::new(code, gql_status, error.to_string());
@@ -148,17 +148,17 @@ fn read_run(
 ) -> Result<Request, DecodeError> {
     let text = decoder.string()?;
     if text.len() > limits.query_bytes_max {
-        let (length, most) = (text.len(), limits.query_bytes_max);
-        return Err(DecodeError::BeyondLimit(format!(
-            "the query text has {length} bytes; at most {most} are allowed. Pass data as parameters instead"
+        let (length, maximum) = (text.len(), limits.query_bytes_max);
+        return Err(DecodeError::LimitExceeded(format!(
+            "the query text has {length} bytes; at most {maximum} are allowed. Pass data as parameters instead"
         )));
     }
     let query = decoder.interner_mut().text(text);
     let parameters = decoder.dictionary()?;
     if parameters.len() > limits.parameters_max {
-        let (length, most) = (parameters.len(), limits.parameters_max);
-        return Err(DecodeError::BeyondLimit(format!(
-            "the query has {length} parameters; at most {most} are allowed. Pass one list or map instead"
+        let (length, maximum) = (parameters.len(), limits.parameters_max);
+        return Err(DecodeError::LimitExceeded(format!(
+            "the query has {length} parameters; at most {maximum} are allowed. Pass one list or map instead"
         )));
     }
     Ok(Request::Run { query, parameters: Arc::new(parameters), options: read_options(decoder, from_member)? })

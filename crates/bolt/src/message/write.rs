@@ -9,7 +9,7 @@ use samyama_graph::{Map, Value};
 use super::options::PARENT_SESSION;
 use super::{FORWARD, tag};
 use crate::chunk::{begin_message, end_message, framing_bytes};
-use crate::limits::{ANSWER_NESTING_DEPTH_MAX, RESULT_NESTING_DEPTH_MAX};
+use crate::limits::{RESPONSE_NESTING_DEPTH_MAX, RESULT_NESTING_DEPTH_MAX};
 use crate::packstream::{EncodeError, Encoder, TINY_DICTIONARY, write_value, write_value_within};
 use crate::version::{Dialect, Version};
 
@@ -46,7 +46,7 @@ impl<'a> Summary<'a> {
 
     pub fn value(&mut self, key: &str, value: &Value) -> Result<(), EncodeError> {
         self.key(key);
-        write_value(self.out, value, self.dialect, &NoEntities, ANSWER_NESTING_DEPTH_MAX)
+        write_value(self.out, value, self.dialect, &NoEntities, RESPONSE_NESTING_DEPTH_MAX)
     }
 
     /// Writes a pair whose value is already encoded.
@@ -58,7 +58,7 @@ impl<'a> Summary<'a> {
     pub fn value_kept(&mut self, key: &str, value: &Value) -> Result<Vec<u8>, EncodeError> {
         self.key(key);
         let start = self.out.len();
-        write_value(self.out, value, self.dialect, &NoEntities, ANSWER_NESTING_DEPTH_MAX)?;
+        write_value(self.out, value, self.dialect, &NoEntities, RESPONSE_NESTING_DEPTH_MAX)?;
         Ok(self.out[start..].to_vec())
     }
 
@@ -152,7 +152,7 @@ mod tests {
     /// A forwarded transaction must have the same options on the leader. Every field is named here, without
     /// `..default()`, so that a new field does not compile until it has a value in this test.
     #[test]
-    fn every_option_is_read_as_it_was_written() {
+    fn every_option_round_trips() {
         let text = |text: &str| Some(Arc::from(text));
         let options = TransactionOptions {
             bookmarks: vec![Arc::from("samyama:neo4j:7")],
@@ -176,7 +176,7 @@ mod tests {
             format!("{options:?}"),
             "`write_options` and `read_options` differ in an option"
         );
-        let of_client = read_options(&mut Decoder::new(&bytes, 8, &mut interner, &UtcOnly), false).unwrap();
-        assert!(of_client.forward.is_null() && of_client.parent_session.is_none());
+        let from_client = read_options(&mut Decoder::new(&bytes, 8, &mut interner, &UtcOnly), false).unwrap();
+        assert!(from_client.forward.is_null() && from_client.parent_session.is_none());
     }
 }

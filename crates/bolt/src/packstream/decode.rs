@@ -50,7 +50,7 @@ pub enum DecodeError {
     InvalidValue(String),
     /// A server limit was exceeded. The string names it.
     #[error("{0}")]
-    BeyondLimit(String),
+    LimitExceeded(String),
     #[error("not enough memory to decode the message")]
     OutOfMemory,
 }
@@ -58,8 +58,8 @@ pub enum DecodeError {
 impl DecodeError {
     /// Returns true if the message is well-formed but contains a rejected value, so the connection remains
     /// usable.
-    pub fn concerns_one_value(&self) -> bool {
-        matches!(self, Self::UnknownStructure { .. } | Self::InvalidValue(_) | Self::BeyondLimit(_))
+    pub fn is_recoverable(&self) -> bool {
+        matches!(self, Self::UnknownStructure { .. } | Self::InvalidValue(_) | Self::LimitExceeded(_))
     }
 }
 
@@ -72,7 +72,7 @@ pub struct Decoder<'a, 'c> {
     pub(super) interner: &'c mut Interner,
     pub(super) zones: &'c dyn Zones,
     /// Whether nodes, relationships and paths are accepted. A server rejects them.
-    pub(super) takes_entities: bool,
+    pub(super) accepts_entities: bool,
     decoded_bytes: usize,
     reserve: Option<&'c mut (dyn FnMut(usize) -> bool + Send)>,
 }
@@ -87,7 +87,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
             depth_max,
             interner,
             zones,
-            takes_entities: false,
+            accepts_entities: false,
             decoded_bytes: 0,
             reserve: None,
         }
@@ -95,7 +95,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
 
     /// Also accepts nodes, relationships and paths, which occur in server responses.
     pub fn with_entities(mut self) -> Self {
-        self.takes_entities = true;
+        self.accepts_entities = true;
         self
     }
 
@@ -135,7 +135,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
             }
             0xB0..=0xBF => {
                 let tag = self.byte()?;
-                self.deeper(|decoder| decoder.structure_value(tag, usize::from(first & 0x0F)))?
+                self.descend(|decoder| decoder.structure_value(tag, usize::from(first & 0x0F)))?
             }
             marker::NULL => Value::Null,
             marker::UUID => Value::Uuid(self.array()?),
@@ -212,7 +212,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
         is_null
     }
 
-    pub(super) fn deeper<T>(
+    pub(super) fn descend<T>(
         &mut self,
         read: impl FnOnce(&mut Self) -> Result<T, DecodeError>,
     ) -> Result<T, DecodeError> {
@@ -227,7 +227,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
 
     fn list_after(&mut self, first: u8) -> Result<Value, DecodeError> {
         let length = self.list_length(first)?;
-        self.deeper(|decoder| {
+        self.descend(|decoder| {
             let mut values = Vec::with_capacity(length.min(LIST_CAPACITY_FIRST));
             for _ in 0..length {
                 values.push(decoder.value()?);
@@ -241,7 +241,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
         if length == 0 {
             return Ok(Map::new());
         }
-        self.deeper(|decoder| {
+        self.descend(|decoder| {
             let mut pairs = Vec::with_capacity(length.min(LIST_CAPACITY_FIRST));
             for _ in 0..length {
                 let key = decoder.string()?;

@@ -71,17 +71,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_text_is_the_same_allocation() {
+    fn equal_strings_share_an_allocation() {
         let mut interner = Interner::new();
         let first = interner.key("name");
         assert!(Arc::ptr_eq(&first, &interner.key("name")), "a repeated key is shared");
         assert_eq!(interner.key("age").as_ref(), "age");
         let long = "x".repeat(KEY_BYTES_MAX + 1);
-        assert!(!Arc::ptr_eq(&interner.key(&long), &interner.key(&long)), "long strings are not kept");
+        assert!(!Arc::ptr_eq(&interner.key(&long), &interner.key(&long)), "long strings are not cached");
     }
 
     #[test]
-    fn a_collision_never_returns_another_text() {
+    fn a_collision_never_returns_the_wrong_string() {
         let mut interner = Interner::new();
         for i in 0..10_000 {
             let text = format!("RETURN {i} AS n");

@@ -46,7 +46,7 @@ impl Decoder<'_, '_> {
             (tag::POINT_2D, 3) => self.point(false)?,
             (tag::POINT_3D, 4) => self.point(true)?,
             (tag::VECTOR, 2) => self.vector()?,
-            _ if self.takes_entities => self.entity(tag, fields)?.into(),
+            _ if self.accepts_entities => self.entity(tag, fields)?.into(),
             _ => return Err(DecodeError::UnknownStructure { tag, fields }),
         })
     }
@@ -96,7 +96,8 @@ impl Decoder<'_, '_> {
     fn point(&mut self, has_z: bool) -> Result<Value, DecodeError> {
         let (srid, x, y) = (self.integer()?, self.float()?, self.float()?);
         let z = if has_z { Some(self.float()?) } else { None };
-        let point = Point::new(srid, x, y, z).map_err(|why| DecodeError::InvalidValue(why.to_string()))?;
+        let point =
+            Point::new(srid, x, y, z).map_err(|reason| DecodeError::InvalidValue(reason.to_string()))?;
         Ok(Value::Point(Arc::new(point)))
     }
 
@@ -108,7 +109,7 @@ impl Decoder<'_, '_> {
         let at =
             known.ok_or_else(|| DecodeError::InvalidValue("unknown vector coordinate type".to_owned()))?;
         let vector = TypedVector::from_bytes(CoordinateType::ALL[at], &bytes);
-        vector.map(Value::from).map_err(|why| DecodeError::InvalidValue(why.to_string()))
+        vector.map(Value::from).map_err(|reason| DecodeError::InvalidValue(reason.to_string()))
     }
 
     fn entity(&mut self, tag: u8, fields: usize) -> Result<Copied, DecodeError> {
@@ -123,7 +124,7 @@ impl Decoder<'_, '_> {
                     self.string()?;
                     self.string()?;
                 }
-                Ok(bound(relationship, ends))
+                Ok(with_endpoints(relationship, ends))
             }
             (tag::PATH, 3) => self.path(),
             _ => Err(DecodeError::UnknownStructure { tag, fields }),
@@ -182,12 +183,14 @@ impl Decoder<'_, '_> {
         let mut parts = vec![Arc::clone(from)];
         for _ in 0..self.list()? / 2 {
             let (number, node) = (self.integer()?, self.integer()?);
-            let place = usize::try_from(number.unsigned_abs()).ok().and_then(|number| number.checked_sub(1));
-            let relationship = place.and_then(|place| relationships.get(place)).ok_or_else(wrong)?.clone();
+            let position =
+                usize::try_from(number.unsigned_abs()).ok().and_then(|number| number.checked_sub(1));
+            let relationship =
+                position.and_then(|position| relationships.get(position)).ok_or_else(wrong)?.clone();
             let node = usize::try_from(node).ok().and_then(|node| nodes.get(node)).ok_or_else(wrong)?;
             let (before, after) = (from.id().unwrap_or(-1), node.id().unwrap_or(-1));
             let ends = if number > 0 { (before, after) } else { (after, before) };
-            parts.extend([Arc::new(bound(relationship, ends)), Arc::clone(node)]);
+            parts.extend([Arc::new(with_endpoints(relationship, ends)), Arc::clone(node)]);
             from = node;
         }
         Ok(Copied::Path(parts))
@@ -240,7 +243,7 @@ impl Decoder<'_, '_> {
 }
 
 /// Completes a relationship with the ids of its nodes.
-fn bound(relationship: CopiedRelationship, (start, end): (i64, i64)) -> Copied {
+fn with_endpoints(relationship: CopiedRelationship, (start, end): (i64, i64)) -> Copied {
     Copied::Relationship(CopiedRelationship { start, end, ..relationship })
 }
 
@@ -277,7 +280,7 @@ mod tests {
         }
     }
 
-    fn there_and_back(value: &Value) -> Result<Value, DecodeError> {
+    fn round_trip(value: &Value) -> Result<Value, DecodeError> {
         let mut bytes = Vec::new();
         let dialect = Dialect::of(Version::new(5, 8), true);
         write_value(&mut bytes, value, dialect, &Graph, 8).expect("not a nested value");
@@ -290,36 +293,37 @@ mod tests {
         Ok(read)
     }
 
-    fn shown(copied: &Copied) -> String {
+    fn describe(copied: &Copied) -> String {
         let id = copied.element_id().unwrap_or_default();
         let properties = copied.properties().map(|map| map.iter().collect::<Vec<_>>());
         match copied {
             Copied::Node(node) => format!("{id} {:?} {properties:?}", node.labels),
-            Copied::Relationship(one) => {
-                format!("{id} {}-{}->{} {properties:?}", one.start, one.type_name, one.end)
+            Copied::Relationship(relationship) => {
+                format!(
+                    "{id} {}-{}->{} {properties:?}",
+                    relationship.start, relationship.type_name, relationship.end
+                )
             }
-            Copied::Path(parts) => parts.iter().map(|part| shown(part)).collect::<Vec<_>>().join("; "),
+            Copied::Path(parts) => parts.iter().map(|part| describe(part)).collect::<Vec<_>>().join("; "),
         }
     }
 
     #[test]
-    fn a_path_comes_back_with_what_its_entities_hold() {
+    fn paths_round_trip_with_entity_content() {
         // The path is 2 <-[7]- 1 -[7]-> 2: first against the direction of the relationship, then along it.
         let step = |forward, node| PathStep { relationship: RelationshipId(7), forward, node: NodeId(node) };
         let path = Path { start: NodeId(2), steps: vec![step(false, 1), step(true, 2)] };
-        let Ok(Value::Copied(read)) = there_and_back(&Value::Path(Arc::new(path))) else {
-            panic!("not a path")
-        };
+        let Ok(Value::Copied(read)) = round_trip(&Value::Path(Arc::new(path))) else { panic!("not a path") };
         let two = r#"4:uuid:2 ["A"] Some([("n", Integer(2))])"#;
         let seven = r#"5:uuid:7 1-R->2 Some([("w", Float(0.5))])"#;
         let one = r#"4:uuid:1 ["A"] Some([("n", Integer(1))])"#;
-        assert_eq!(shown(&read), [two, seven, one, seven, two].join("; "));
+        assert_eq!(describe(&read), [two, seven, one, seven, two].join("; "));
     }
 
     #[test]
-    fn entities_alone_come_back_and_a_deleted_one_is_unknown() {
-        let back = |id| match there_and_back(&Value::Relationship(RelationshipId(id))) {
-            Ok(Value::Copied(read)) => shown(&read),
+    fn live_and_deleted_entities_round_trip() {
+        let back = |id| match round_trip(&Value::Relationship(RelationshipId(id))) {
+            Ok(Value::Copied(read)) => describe(&read),
             other => format!("{other:?}"),
         };
         assert_eq!(back(7), r#"5:uuid:7 1-R->2 Some([("w", Float(0.5))])"#);
@@ -327,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_takes_no_entities_and_a_path_must_hold_what_it_refers_to() {
+    fn client_entities_and_invalid_path_indexes_are_rejected() {
         let mut bytes = Vec::new();
         let mut encoder = Encoder::new(&mut bytes);
         encoder.structure(tag::PATH, 3);
@@ -338,8 +342,8 @@ mod tests {
         encoder.integer(1);
         encoder.integer(1);
         let mut interner = Interner::new();
-        let refused = Decoder::new(&bytes, 8, &mut interner, &UtcOnly).value();
-        assert!(matches!(refused, Err(DecodeError::UnknownStructure { .. })));
+        let rejected = Decoder::new(&bytes, 8, &mut interner, &UtcOnly).value();
+        assert!(matches!(rejected, Err(DecodeError::UnknownStructure { .. })));
         let broken = Decoder::new(&bytes, 8, &mut interner, &UtcOnly).with_entities().value();
         assert!(matches!(broken, Err(DecodeError::InvalidValue(_))), "{broken:?}");
     }

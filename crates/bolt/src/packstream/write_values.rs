@@ -121,7 +121,7 @@ impl ValueWriter<'_> {
             Value::Map(map) => self.map(map)?,
             Value::Node(id) => self.node(*id)?,
             Value::Relationship(id) => self.relationship(*id)?,
-            Value::VirtualRelationship(one) => self.virtual_relationship(one)?,
+            Value::VirtualRelationship(relationship) => self.virtual_relationship(relationship)?,
             Value::Path(path) => self.path(path)?,
             Value::Copied(copied) => self.copied(copied)?,
             Value::Date(date) => {
@@ -192,7 +192,7 @@ impl ValueWriter<'_> {
         ["originalType", name, "reason", "UNKNOWN_TYPE"].iter().for_each(|text| self.encoder.string(text));
     }
 
-    fn deeper(&mut self) -> Result<(), EncodeError> {
+    fn descend(&mut self) -> Result<(), EncodeError> {
         if self.depth == self.depth_max {
             return Err(EncodeError::TooDeep { depth_max: self.depth_max });
         }
@@ -201,7 +201,7 @@ impl ValueWriter<'_> {
     }
 
     fn list(&mut self, list: &[Value]) -> Result<(), EncodeError> {
-        self.deeper()?;
+        self.descend()?;
         self.encoder.list(list.len());
         for value in list {
             self.value(value)?;
@@ -211,7 +211,7 @@ impl ValueWriter<'_> {
     }
 
     fn map(&mut self, map: &Map) -> Result<(), EncodeError> {
-        self.deeper()?;
+        self.descend()?;
         self.encoder.dictionary(map.len());
         for (key, value) in map.iter() {
             self.string(key)?;
@@ -256,19 +256,19 @@ impl ValueWriter<'_> {
         Ok(())
     }
 
-    fn virtual_relationship(&mut self, one: &VirtualRelationship) -> Result<(), EncodeError> {
+    fn virtual_relationship(&mut self, relationship: &VirtualRelationship) -> Result<(), EncodeError> {
         self.encoder.structure(tag::RELATIONSHIP, if self.dialect.element_ids { 8 } else { 5 });
-        self.encoder.integer(one.id);
-        self.encoder.integer(one.start.0.cast_signed());
-        self.encoder.integer(one.end.0.cast_signed());
-        self.string(&one.type_name)?;
-        self.map(&one.properties)?;
+        self.encoder.integer(relationship.id);
+        self.encoder.integer(relationship.start.0.cast_signed());
+        self.encoder.integer(relationship.end.0.cast_signed());
+        self.string(&relationship.type_name)?;
+        self.map(&relationship.properties)?;
         if self.dialect.element_ids {
             let uuid = self.entities.database_uuid();
-            self.encoder.string(&format!("5:{uuid}:{}", one.id));
+            self.encoder.string(&format!("5:{uuid}:{}", relationship.id));
         }
-        self.element_id(b'4', one.start.0);
-        self.element_id(b'4', one.end.0);
+        self.element_id(b'4', relationship.start.0);
+        self.element_id(b'4', relationship.end.0);
         Ok(())
     }
 
@@ -333,14 +333,16 @@ impl ValueWriter<'_> {
     fn copied(&mut self, copied: &Copied) -> Result<(), EncodeError> {
         match copied {
             Copied::Node(node) => self.copied_node(node),
-            Copied::Relationship(one) => {
+            Copied::Relationship(relationship) => {
                 self.encoder.structure(tag::RELATIONSHIP, if self.dialect.element_ids { 8 } else { 5 });
-                [one.id, one.start, one.end].into_iter().for_each(|id| self.encoder.integer(id));
-                self.string(&one.type_name)?;
-                self.map(&one.properties)?;
-                self.copied_element_id(5, &one.graph, one.id);
-                self.copied_element_id(4, &one.graph, one.start);
-                self.copied_element_id(4, &one.graph, one.end);
+                [relationship.id, relationship.start, relationship.end]
+                    .into_iter()
+                    .for_each(|id| self.encoder.integer(id));
+                self.string(&relationship.type_name)?;
+                self.map(&relationship.properties)?;
+                self.copied_element_id(5, &relationship.graph, relationship.id);
+                self.copied_element_id(4, &relationship.graph, relationship.start);
+                self.copied_element_id(4, &relationship.graph, relationship.end);
                 Ok(())
             }
             Copied::Path(parts) => self.copied_path(parts),
@@ -372,12 +374,12 @@ impl ValueWriter<'_> {
                         indices.push(number);
                     }
                 }
-                Copied::Relationship(one) => {
-                    let number = relationships.number_of(one.id.cast_unsigned()) + 1;
+                Copied::Relationship(relationship) => {
+                    let number = relationships.number_of(relationship.id.cast_unsigned()) + 1;
                     if relationships.ids.len() > distinct_relationships.len() {
-                        distinct_relationships.push(one);
+                        distinct_relationships.push(relationship);
                     }
-                    indices.push(if from == Some(one.start) { number } else { -number });
+                    indices.push(if from == Some(relationship.start) { number } else { -number });
                 }
                 Copied::Path(_) => {}
             }

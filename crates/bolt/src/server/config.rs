@@ -54,14 +54,14 @@ impl ServerConfig {
 pub trait PagePolicy: Send + Sync {
     /// Returns the reason for rejecting `origin` (such as `https://example.com`), or None to allow it. `host`
     /// is the host name the page used to reach this server.
-    fn refusal(&self, origin: &str, host: &str) -> Option<String>;
+    fn rejection(&self, origin: &str, host: &str) -> Option<String>;
 }
 
 /// Rejects all origins.
 struct NoPages;
 
 impl PagePolicy for NoPages {
-    fn refusal(&self, _: &str, _: &str) -> Option<String> {
+    fn rejection(&self, _: &str, _: &str) -> Option<String> {
         Some("this server does not accept browser connections".to_owned())
     }
 }
@@ -82,7 +82,7 @@ pub enum ConnectionError {
     #[error("protocol violation: {0}")]
     Protocol(String),
     #[error("the client disconnected before login")]
-    NeverLoggedOn,
+    NeverAuthenticated,
     #[error("the server has no memory left for the client's input")]
     OutOfMemory,
     #[error("the client did not {what} within {seconds} seconds", seconds = limit.as_secs())]

@@ -13,14 +13,14 @@ use tracing::debug;
 
 use super::config::{ConnectionError, ServerConfig};
 use super::drive::{Watch, drive};
-use super::greeting::{Agreement, Greeted, greet};
+use super::greeting::{Established, Negotiated, accept_handshake};
 use super::input::{End, InputBuffer};
-use super::notifications::{NotificationFilter, NotificationTraits};
+use super::notifications::{NotificationFilter, StatusCache};
 use super::output::{Output, flush};
 use super::web_socket::AnyStream;
 use crate::chunk::{begin_message, end_message};
 use crate::failure::write_failure;
-use crate::limits::{FLUSH_BYTES, IDLE_BUFFER_BYTES, LINGER_BYTES_MAX, LINGER_TIME_MAX, TURN_TIME_MAX};
+use crate::limits::{FLUSH_BYTES, IDLE_BUFFER_BYTES, LINGER_BYTES_MAX, LINGER_TIME_MAX, TIME_SLICE};
 use crate::message::{Request, Summary, tag};
 use crate::packstream::{EncodeError, Encoder};
 use crate::state::{ConnectionState, RequestKind, Verdict, after_success, verdict};
@@ -54,30 +54,30 @@ where
     B: Backend,
 {
     let limit = config.limits.handshake_timeout;
-    let greeted = timeout(limit, greet(stream, &config, forwarded_by.is_some()))
+    let established = timeout(limit, accept_handshake(stream, &config, forwarded_by.is_some()))
         .await
         .map_err(|_| ConnectionError::Timeout { what: "finish the handshake", limit })?;
-    let (greeted, agreement) = greeted.map_err(|error| match error {
-        ConnectionError::Io(_) => ConnectionError::NeverLoggedOn,
+    let (established, negotiated) = established.map_err(|error| match error {
+        ConnectionError::Io(_) => ConnectionError::NeverAuthenticated,
         error => error,
     })?;
-    let caller = ConnectionOrigin { peer, forwarded_by };
-    match greeted {
-        Greeted::Plain(stream) => serve_greeted(stream, caller, backend, config, agreement).await,
+    let origin = ConnectionOrigin { peer, forwarded_by };
+    match established {
+        Established::Plain(stream) => serve_established(stream, origin, backend, config, negotiated).await,
         // Boxed to keep the future small for other connections.
-        Greeted::WebSocket(socket) => {
-            Box::pin(serve_greeted(socket, caller, backend, config, agreement)).await
+        Established::WebSocket(socket) => {
+            Box::pin(serve_established(socket, origin, backend, config, negotiated)).await
         }
     }
 }
 
 /// Serves a connection after its handshake.
-async fn serve_greeted<S, B>(
+async fn serve_established<S, B>(
     stream: S,
-    caller: ConnectionOrigin,
+    origin: ConnectionOrigin,
     backend: Arc<B>,
     config: Arc<ServerConfig>,
-    agreement: Agreement,
+    negotiated: Negotiated,
 ) -> Result<(), ConnectionError>
 where
     S: AsyncRead + AsyncWrite + Send,
@@ -88,10 +88,10 @@ where
         reader,
         Arc::clone(&config),
         backend.receive_memory(),
-        caller.forwarded_by.is_some(),
+        origin.forwarded_by.is_some(),
     );
-    input.version = agreement.version;
-    let mut connection = Connection::new(input, writer, caller, backend, config, agreement);
+    input.version = negotiated.version;
+    let mut connection = Connection::new(input, writer, origin, backend, config, negotiated);
     let result = connection.serve().await;
     connection.end().await;
     if matches!(result, Err(ConnectionError::Protocol(_) | ConnectionError::OutOfMemory)) {
@@ -99,8 +99,8 @@ where
         connection.input.discard(LINGER_BYTES_MAX, LINGER_TIME_MAX).await;
     }
     match result {
-        Ok(()) | Err(ConnectionError::Io(_)) if !connection.has_logged_on => {
-            Err(ConnectionError::NeverLoggedOn)
+        Ok(()) | Err(ConnectionError::Io(_)) if !connection.has_authenticated => {
+            Err(ConnectionError::NeverAuthenticated)
         }
         result => result,
     }
@@ -126,10 +126,10 @@ pub(super) struct Connection<S, B: Backend> {
     pub messages: Vec<u8>,
     /// Accounts for `messages` during a PULL.
     pub output_memory: OutputMemory,
-    pub caller: ConnectionOrigin,
+    pub origin: ConnectionOrigin,
     pub backend: Arc<B>,
     pub config: Arc<ServerConfig>,
-    pub agreement: Agreement,
+    pub negotiated: Negotiated,
     pub dialect: Dialect,
     /// Set by HELLO.
     pub attached: Option<Attached<B::Session>>,
@@ -141,11 +141,11 @@ pub(super) struct Connection<S, B: Backend> {
     pub filter: NotificationFilter,
     /// The notification filter of the running transaction.
     pub transaction_filter: NotificationFilter,
-    pub told: NotificationTraits,
+    pub status_cache: StatusCache,
     /// Whether the client has ever authenticated.
-    has_logged_on: bool,
+    has_authenticated: bool,
     /// The time by which the client must have authenticated.
-    authenticate_until: Instant,
+    authentication_deadline: Instant,
 }
 
 /// The result of a request.
@@ -165,47 +165,47 @@ where
     fn new(
         input: InputBuffer<ReadHalf<S>>,
         writer: WriteHalf<S>,
-        caller: ConnectionOrigin,
+        origin: ConnectionOrigin,
         backend: Arc<B>,
         config: Arc<ServerConfig>,
-        agreement: Agreement,
+        negotiated: Negotiated,
     ) -> Self {
         Self {
             input,
             output: Mutex::new(Output::new(writer)),
             messages: Vec::new(),
             output_memory: backend.output_memory(),
-            caller,
+            origin,
             backend,
-            has_logged_on: false,
-            authenticate_until: Instant::now() + config.limits.authentication_timeout,
+            has_authenticated: false,
+            authentication_deadline: Instant::now() + config.limits.authentication_timeout,
             config,
-            agreement,
-            dialect: Dialect::of(agreement.version, false),
+            negotiated,
+            dialect: Dialect::of(negotiated.version, false),
             attached: None,
             state: ConnectionState::Negotiation,
             open_results: 0,
             announced: 0,
             filter: NotificationFilter::default(),
             transaction_filter: NotificationFilter::default(),
-            told: NotificationTraits::default(),
+            status_cache: StatusCache::default(),
         }
     }
 
     async fn serve(&mut self) -> Result<(), ConnectionError> {
         loop {
-            let (mut turn_began, mut follows_run) = (self.input.received, false);
+            let (mut slice_start, mut follows_run) = (self.input.received, false);
             while let Some(request) = self.input.next() {
                 // Short requests never yield, so a long pipeline would starve the other connections on this
                 // thread.
                 let completes_run = follows_run && matches!(request, Request::Pull(_) | Request::Discard(_));
                 follows_run = matches!(request, Request::Run { .. });
-                if !completes_run && turn_began.elapsed() >= TURN_TIME_MAX {
+                if !completes_run && slice_start.elapsed() >= TIME_SLICE {
                     tokio::task::yield_now().await;
-                    turn_began = std::time::Instant::now();
+                    slice_start = std::time::Instant::now();
                 }
-                let goes_on = self.answer(request).await?;
-                if !goes_on {
+                let keep_open = self.handle_request(request).await?;
+                if !keep_open {
                     return self.flush().await;
                 }
                 if self.output.lock().len() + self.messages.len() >= FLUSH_BYTES {
@@ -221,9 +221,9 @@ where
                 None => self.fill().await?,
                 Some(End::Closed) => return Ok(()),
                 Some(End::Io(error)) => return Err(error.into()),
-                Some(End::Broken(reason)) => return self.refuse(reason).await,
+                Some(End::Broken(reason)) => return self.reject(reason).await,
                 Some(End::OutOfMemory) => {
-                    self.answer_failure(&Failure::out_of_memory());
+                    self.send_failure(&Failure::out_of_memory());
                     self.flush().await?;
                     return Err(ConnectionError::OutOfMemory);
                 }
@@ -247,32 +247,32 @@ where
             }
         }
         let limit = self.config.limits.authentication_timeout;
-        timeout_at(self.authenticate_until, self.input.fill())
+        timeout_at(self.authentication_deadline, self.input.fill())
             .await
             .map_err(|_| ConnectionError::Timeout { what: "authenticate", limit })
     }
 
     /// Handles one request. Returns false if the connection must close.
-    async fn answer(&mut self, request: Request) -> Result<bool, ConnectionError> {
+    async fn handle_request(&mut self, request: Request) -> Result<bool, ConnectionError> {
         let kind = request.kind();
         let decision = verdict(self.state, kind);
         let is_interrupted = kind.is_interrupted_by_reset()
             && self.input.reset_is_queued()
             && !self.attached.as_ref().is_some_and(|attached| attached.session.owes_outcome());
         if decision == Verdict::Execute && is_interrupted {
-            self.answer_ignored();
+            self.send_ignored();
             self.fail_session().await;
             return Ok(true);
         }
         match decision {
             Verdict::Execute => self.execute(kind, request).await,
             Verdict::Ignore => {
-                self.answer_ignored();
+                self.send_ignored();
                 Ok(true)
             }
-            Verdict::Refuse => {
+            Verdict::Reject => {
                 let reason = format!("{} is not allowed in state {:?}", kind.name(), self.state);
-                self.refuse(reason).await.map(|()| false)
+                self.reject(reason).await.map(|()| false)
             }
         }
     }
@@ -280,12 +280,12 @@ where
     async fn execute(&mut self, kind: RequestKind, request: Request) -> Result<bool, ConnectionError> {
         match self.perform(request).await {
             RequestOutcome::Success => {
-                let authenticates_in_hello = !self.agreement.version.has_logon();
+                let authenticates_in_hello = !self.negotiated.version.has_logon();
                 self.state = after_success(self.state, kind, authenticates_in_hello, self.open_results);
                 self.input.authenticated = self.state.is_authenticated();
-                self.has_logged_on |= self.input.authenticated;
+                self.has_authenticated |= self.input.authenticated;
                 if kind == RequestKind::Logoff {
-                    self.authenticate_until = Instant::now() + self.config.limits.authentication_timeout;
+                    self.authentication_deadline = Instant::now() + self.config.limits.authentication_timeout;
                 }
                 Ok(true)
             }
@@ -295,8 +295,8 @@ where
     }
 
     /// Sends FAILURE for a protocol violation and closes the connection.
-    async fn refuse(&mut self, reason: String) -> Result<(), ConnectionError> {
-        self.answer_failure(&Failure::invalid_request(reason.clone()));
+    async fn reject(&mut self, reason: String) -> Result<(), ConnectionError> {
+        self.send_failure(&Failure::invalid_request(reason.clone()));
         self.flush().await?;
         Err(ConnectionError::Protocol(reason))
     }
@@ -356,7 +356,7 @@ where
         }
     }
 
-    pub fn answer_success(&mut self, entries: &Map) -> Result<(), EncodeError> {
+    pub fn send_success(&mut self, entries: &Map) -> Result<(), EncodeError> {
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         for (key, value) in entries.iter() {
             summary.value(key, value)?;
@@ -365,17 +365,17 @@ where
         Ok(())
     }
 
-    pub fn answer_empty_success(&mut self) {
+    pub fn send_empty_success(&mut self) {
         Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect).end();
     }
 
-    pub fn answer_ignored(&mut self) {
+    pub fn send_ignored(&mut self) {
         let start = begin_message(&mut self.messages);
         Encoder::new(&mut self.messages).structure(tag::IGNORED, 0);
         end_message(&mut self.messages, start);
     }
 
-    pub fn answer_failure(&mut self, failure: &Failure) {
+    pub fn send_failure(&mut self, failure: &Failure) {
         let failure = &match &self.attached {
             Some(attached) if self.state == ConnectionState::Streaming => {
                 attached.session.delivery_failure(failure.clone())
@@ -384,12 +384,12 @@ where
         };
         let start = begin_message(&mut self.messages);
         Encoder::new(&mut self.messages).structure(tag::FAILURE, 1);
-        if write_failure(&mut self.messages, failure, self.agreement.version).is_err() {
+        if write_failure(&mut self.messages, failure, self.negotiated.version).is_err() {
             // The diagnostics are nested too deeply. The failure itself is more important, so it is sent
             // without them.
             self.messages.truncate(start);
             let plain = Failure { diagnostics: Map::new(), ..failure.clone() };
-            return self.answer_failure(&plain);
+            return self.send_failure(&plain);
         }
         end_message(&mut self.messages, start);
     }

@@ -46,9 +46,9 @@ where
     poll_fn(|cx| {
         // A call that writes records can exhaust the task's cooperative budget on every poll. After the first
         // poll, read input before polling the call, or a disconnect would never be noticed.
-        let mut has_looked = started;
+        let mut has_polled_io = started;
         if started {
-            look(input, output, &watch, &mut started, &mut interrupted, cx);
+            poll_io(input, output, &watch, &mut started, &mut interrupted, cx);
         }
         loop {
             if let Poll::Ready(result) = call.as_mut().poll(cx) {
@@ -56,17 +56,17 @@ where
             }
             // After an interrupt, the call is polled once more: it may be able to end now, and the interrupt
             // does not necessarily wake it.
-            if has_looked || !look(input, output, &watch, &mut started, &mut interrupted, cx) {
+            if has_polled_io || !poll_io(input, output, &watch, &mut started, &mut interrupted, cx) {
                 return Poll::Pending;
             }
-            has_looked = true;
+            has_polled_io = true;
         }
     })
     .await
 }
 
 /// Reads available input and flushes pending output. Returns true if it interrupted the call.
-fn look<R, W>(
+fn poll_io<R, W>(
     input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,
     watch: &Watch<'_>,
@@ -114,7 +114,7 @@ where
     while Future::poll(ticker.as_mut(), cx).is_ready() {
         Sleep::reset(ticker.as_mut(), Instant::now() + TICK);
         let mut output = output.lock();
-        if output.stuck_since().is_some_and(|since| since.elapsed() >= watch.write_stall_timeout) {
+        if output.stalled_since().is_some_and(|since| since.elapsed() >= watch.write_stall_timeout) {
             output.fail();
             lost = true;
         }

@@ -7,57 +7,58 @@ use super::config::{ConnectionError, ServerConfig};
 use super::input::discard;
 use super::web_socket::{self, AnyStream, WebSocket};
 use crate::handshake::{
-    Choice, ClientKind, MAGIC, MANIFEST, NO_VERSION, TLS_ALERT, Varint, caller, choose, chosen, confirmation,
+    Choice, ClientKind, MAGIC, MANIFEST, NO_VERSION, TLS_ALERT, Varint, choose, chosen, confirmation,
+    detect_protocol,
 };
 use crate::limits::{LINGER_BYTES_MAX, LINGER_TIME_MAX};
 use crate::version::Version;
 
 /// The result of the handshake.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Agreement {
+pub(super) struct Negotiated {
     pub version: Version,
     pub by_manifest: bool,
 }
 
 /// A connection that has completed the handshake.
-pub(super) enum Greeted<S> {
+pub(super) enum Established<S> {
     Plain(S),
     /// The client is a web page.
     WebSocket(Box<WebSocket>),
 }
 
 /// Detects the client's protocol and performs the handshake. Members never use WebSocket.
-pub(super) async fn greet<S>(
+pub(super) async fn accept_handshake<S>(
     mut stream: S,
     config: &ServerConfig,
     from_member: bool,
-) -> Result<(Greeted<S>, Agreement), ConnectionError>
+) -> Result<(Established<S>, Negotiated), ConnectionError>
 where
     S: AnyStream + 'static,
 {
     let mut first = [0; 4];
     stream.read_exact(&mut first).await?;
-    match caller(first) {
+    match detect_protocol(first) {
         ClientKind::Bolt => {
-            let agreement = shake_hands(&mut stream).await?;
-            Ok((Greeted::Plain(stream), agreement))
+            let negotiated = negotiate_version(&mut stream).await?;
+            Ok((Established::Plain(stream), negotiated))
         }
         // Boxed to keep the future small for other connections.
         ClientKind::Http if first == *b"GET " && !from_member => {
-            let (socket, agreement) = Box::pin(greet_page(Box::new(stream), config)).await?;
-            Ok((Greeted::WebSocket(socket), agreement))
+            let (socket, negotiated) = Box::pin(accept_web_socket(Box::new(stream), config)).await?;
+            Ok((Established::WebSocket(socket), negotiated))
         }
-        stranger => Err(turn_away(stranger, &mut stream, config).await),
+        other_protocol => Err(reject_protocol(other_protocol, &mut stream, config).await),
     }
 }
 
 /// Opens a WebSocket and performs the handshake inside it.
-async fn greet_page(
+async fn accept_web_socket(
     mut stream: Box<dyn AnyStream>,
     config: &ServerConfig,
-) -> Result<(Box<WebSocket>, Agreement), ConnectionError> {
-    let Some(response) = web_socket::answer_request(&mut stream, config).await? else {
-        return Err(turn_away(ClientKind::Http, &mut stream, config).await);
+) -> Result<(Box<WebSocket>, Negotiated), ConnectionError> {
+    let Some(response) = web_socket::handle_upgrade(&mut stream, config).await? else {
+        return Err(reject_protocol(ClientKind::Http, &mut stream, config).await);
     };
     stream.write_all(&response).await?;
     stream.flush().await?;
@@ -68,10 +69,10 @@ async fn greet_page(
         if first != MAGIC {
             return Err(ConnectionError::NotBolt("the WebSocket payload is not Bolt"));
         }
-        shake_hands(&mut socket).await
+        negotiate_version(&mut socket).await
     };
     match greeting.await {
-        Ok(agreement) => Ok((socket, agreement)),
+        Ok(negotiated) => Ok((socket, negotiated)),
         Err(error) => {
             // The close frame carries the reason. If sending it fails, the client has disconnected.
             if socket.shutdown().await.is_ok() {
@@ -83,7 +84,7 @@ async fn greet_page(
 }
 
 /// Negotiates a version after the magic bytes have been read.
-async fn shake_hands<S>(stream: &mut S) -> Result<Agreement, ConnectionError>
+async fn negotiate_version<S>(stream: &mut S) -> Result<Negotiated, ConnectionError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
@@ -93,7 +94,7 @@ where
         Choice::Version(version) => {
             stream.write_all(&confirmation(version)).await?;
             stream.flush().await?;
-            Ok(Agreement { version, by_manifest: false })
+            Ok(Negotiated { version, by_manifest: false })
         }
         Choice::Manifest => negotiate(stream).await,
         Choice::None => {
@@ -104,7 +105,7 @@ where
     }
 }
 
-async fn negotiate<S>(stream: &mut S) -> Result<Agreement, ConnectionError>
+async fn negotiate<S>(stream: &mut S) -> Result<Negotiated, ConnectionError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
@@ -115,24 +116,24 @@ where
     let mut capabilities = Varint::default();
     while capabilities.push(stream.read_u8().await?).map_err(ConnectionError::Handshake)?.is_none() {}
     let version = chosen(choice).ok_or(ConnectionError::NoCommonVersion)?;
-    Ok(Agreement { version, by_manifest: true })
+    Ok(Negotiated { version, by_manifest: true })
 }
 
 /// Tells a client of another protocol that this is a Bolt port. If this fails, it is only logged, because the
 /// connection ends anyway.
-async fn turn_away<W: AsyncWrite + Unpin>(
-    stranger: ClientKind,
+async fn reject_protocol<W: AsyncWrite + Unpin>(
+    other_protocol: ClientKind,
     writer: &mut W,
     config: &ServerConfig,
 ) -> ConnectionError {
-    let (answer, reason) = match stranger {
-        ClientKind::Http => (http_answer(config), "an HTTP client connected to the Bolt port"),
+    let (response, reason) = match other_protocol {
+        ClientKind::Http => (http_response(config), "an HTTP client connected to the Bolt port"),
         ClientKind::Tls => {
             (TLS_ALERT.to_vec(), "a client attempted TLS on a port without TLS; use bolt:// or neo4j://")
         }
         ClientKind::Bolt | ClientKind::Unknown => (Vec::new(), "unrecognized protocol"),
     };
-    if let Err(error) = writer.write_all(&answer).await {
+    if let Err(error) = writer.write_all(&response).await {
         debug!(%error, reason, "could not respond to a non-Bolt client");
     }
     if let Err(error) = writer.shutdown().await {
@@ -141,10 +142,10 @@ async fn turn_away<W: AsyncWrite + Unpin>(
     ConnectionError::NotBolt(reason)
 }
 
-fn http_answer(config: &ServerConfig) -> Vec<u8> {
+fn http_response(config: &ServerConfig) -> Vec<u8> {
     let body = format!(
         "This is a Bolt port, for Neo4j drivers: connect with bolt:// or neo4j://. HTTP is served at {}.\n",
         config.http_url
     );
-    web_socket::refusal("400 Bad Request", &body)
+    web_socket::rejection("400 Bad Request", &body)
 }

@@ -30,7 +30,7 @@ macro_rules! call {
             interrupter: Some(&*attached.interrupter),
             // A forwarding member needs keep-alives to distinguish a busy leader from a hung one.
             sends_noops: $connection.config.receive_timeout_hint.is_some()
-                || $connection.caller.forwarded_by.is_some(),
+                || $connection.origin.forwarded_by.is_some(),
             write_stall_timeout: $connection.config.limits.write_stall_timeout,
         };
         let call = std::pin::pin!($call);
@@ -87,24 +87,24 @@ where
     /// Sends FAILURE, or IGNORED if the request only failed because a RESET interrupted it.
     async fn fail(&mut self, failure: Failure) -> RequestOutcome {
         if failure.is_terminated() && self.input.reset_is_queued() {
-            self.answer_ignored();
+            self.send_ignored();
         } else {
             // Rejected input interrupts the running request, and clients read only the first failure.
-            self.answer_failure(&self.input.refusal().filter(|_| failure.is_terminated()).unwrap_or(failure));
+            self.send_failure(&self.input.rejection().filter(|_| failure.is_terminated()).unwrap_or(failure));
         }
         self.fail_session().await;
         RequestOutcome::Failed
     }
 
     async fn hello(&mut self, fields: Map) -> Result<(), Failure> {
-        let version = self.agreement.version;
+        let version = self.negotiated.version;
         let patches = matches!(fields.get("patch_bolt"), Some(Value::List(patches))
             if patches.iter().any(|patch| matches!(patch, Value::String(name) if name.as_ref() == "utc")));
         let grants_utc = patches && !version.has_element_ids();
         self.dialect = Dialect::of(version, grants_utc);
         self.filter = hello_filter(&fields);
         let info = ConnectionInfo {
-            peer: self.caller.peer,
+            peer: self.origin.peer,
             version: (version.major, version.minor),
             utc_datetimes: self.dialect.utc_datetimes,
             user_agent: text(&fields, "user_agent").unwrap_or_else(|| Arc::from("")),
@@ -112,7 +112,7 @@ where
                 Some(Value::Map(routing)) => Some(Arc::clone(routing)),
                 _ => None,
             },
-            forwarded_by: self.caller.forwarded_by,
+            forwarded_by: self.origin.forwarded_by,
         };
         let session = self.backend.connect(info);
         let interrupter = session.interrupter();
@@ -121,11 +121,11 @@ where
             let auth = auth(&fields)?;
             call!(self, |session| session.authenticate(auth))?;
         }
-        self.answer_hello(grants_utc)?;
+        self.reply_to_hello(grants_utc)?;
         Ok(())
     }
 
-    fn answer_hello(&mut self, grants_utc: bool) -> Result<(), EncodeError> {
+    fn reply_to_hello(&mut self, grants_utc: bool) -> Result<(), EncodeError> {
         let config = Arc::clone(&self.config);
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         summary.text("server", &config.agent);
@@ -133,10 +133,10 @@ where
         let hint = config.receive_timeout_hint.map(|hint| hint.as_secs().max(1).cast_signed());
         // Any member can serve or forward any request. This hint lets drivers cache the home database.
         // Without it, they resolve it before each session using only the seed address, which may be down.
-        let remembers_home = self.agreement.version.names_home_database();
+        let caches_home = self.negotiated.version.names_home_database();
         let mut hints = summary.key("hints");
-        hints.dictionary(usize::from(hint.is_some()) + usize::from(remembers_home));
-        if remembers_home {
+        hints.dictionary(usize::from(hint.is_some()) + usize::from(caches_home));
+        if caches_home {
             hints.string("ssr.enabled");
             hints.boolean(true);
         }
@@ -144,8 +144,8 @@ where
             hints.string("connection.recv_timeout_seconds");
             hints.integer(seconds);
         }
-        if self.agreement.by_manifest {
-            summary.text("protocol_version", &self.agreement.version.to_string());
+        if self.negotiated.by_manifest {
+            summary.text("protocol_version", &self.negotiated.version.to_string());
         }
         if grants_utc {
             summary.value("patch_bolt", &Value::from(vec![Value::from("utc")]))?;
@@ -160,7 +160,7 @@ where
         let config = Arc::clone(&self.config);
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         if let Some(address) =
-            config.advertised_address.as_ref().filter(|_| self.agreement.version.names_home_database())
+            config.advertised_address.as_ref().filter(|_| self.negotiated.version.names_home_database())
         {
             summary.text("advertised_address", address);
         }
@@ -173,7 +173,7 @@ where
         if let Some(attached) = &mut self.attached {
             attached.session.logoff();
         }
-        self.answer_empty_success();
+        self.send_empty_success();
         Ok(())
     }
 
@@ -181,13 +181,13 @@ where
         if !(0..=3).contains(&api) {
             return Err(Failure::invalid_request(format!("invalid telemetry API {api}; expected 0 to 3")));
         }
-        self.answer_empty_success();
+        self.send_empty_success();
         Ok(())
     }
 
     async fn reset(&mut self) -> Result<(), Failure> {
         self.reset_session().await;
-        self.answer_empty_success();
+        self.send_empty_success();
         Ok(())
     }
 
@@ -198,12 +198,12 @@ where
         options: TransactionOptions,
     ) -> Result<(), Failure> {
         if self.open_results >= self.config.limits.open_results_max {
-            let most = self.config.limits.open_results_max;
+            let maximum = self.config.limits.open_results_max;
             return Err(Failure::new(
                 codes::INVALID_REQUEST,
                 gql::PROTOCOL_ERROR,
                 format!(
-                    "The transaction has {most} results open, which is the limit; read or discard some first."
+                    "The transaction has {maximum} results open, which is the limit; read or discard some first."
                 ),
             ));
         }
@@ -211,7 +211,7 @@ where
         self.announced = self.announced.saturating_sub(1);
         let reply = call!(self, |session| session.run(query, parameters, options))?;
         self.open_results += 1;
-        self.answer_run(&reply)?;
+        self.reply_to_run(&reply)?;
         Ok(())
     }
 
@@ -221,8 +221,8 @@ where
         options
     }
 
-    fn answer_run(&mut self, reply: &RunReply) -> Result<(), EncodeError> {
-        let names_database = self.agreement.version.names_home_database();
+    fn reply_to_run(&mut self, reply: &RunReply) -> Result<(), EncodeError> {
+        let names_database = self.negotiated.version.names_home_database();
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         let mut fields = summary.key("fields");
         fields.list(reply.fields.len());
@@ -268,7 +268,7 @@ where
         self.messages = messages;
         self.output_memory.release();
         let start = self.messages.len();
-        match reply.and_then(|reply| self.answer_pull(&reply)) {
+        match reply.and_then(|reply| self.reply_to_pull(&reply)) {
             Ok(()) => RequestOutcome::Success,
             Err(failure) => {
                 self.messages.truncate(start);
@@ -277,14 +277,14 @@ where
         }
     }
 
-    fn answer_pull(&mut self, reply: &PullReply) -> Result<(), Failure> {
+    fn reply_to_pull(&mut self, reply: &PullReply) -> Result<(), Failure> {
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         match reply {
             PullReply::HasMore => summary.key("has_more").boolean(true),
             PullReply::Done(done) => {
                 self.open_results = self.open_results.saturating_sub(1);
-                let (version, filter) = (self.agreement.version, &self.transaction_filter);
-                write_done(&mut summary, done, version, filter, &mut self.told)?;
+                let (version, filter) = (self.negotiated.version, &self.transaction_filter);
+                write_done(&mut summary, done, version, filter, &mut self.status_cache)?;
             }
         }
         summary.end();
@@ -294,10 +294,10 @@ where
     async fn begin(&mut self, options: TransactionOptions) -> Result<(), Failure> {
         let options = self.with_filter(options);
         let mut extra = call!(self, |session| session.begin(options))?;
-        if !self.agreement.version.names_home_database() {
+        if !self.negotiated.version.names_home_database() {
             extra.remove("db");
         }
-        self.answer_success(&extra)?;
+        self.send_success(&extra)?;
         Ok(())
     }
 
@@ -317,19 +317,19 @@ where
     async fn rollback(&mut self) -> Result<(), Failure> {
         call!(self, |session| session.rollback())?;
         self.open_results = 0;
-        self.answer_empty_success();
+        self.send_empty_success();
         Ok(())
     }
 
     async fn route(&mut self, request: RouteRequest) -> Result<(), Failure> {
         let table = call!(self, |session| session.route(request))?;
-        self.answer_route(&table);
+        self.reply_to_route(&table);
         Ok(())
     }
 
     /// Writes the routing table with one entry per role, because some drivers let a second entry overwrite
     /// the first.
-    fn answer_route(&mut self, table: &RoutingTable) {
+    fn reply_to_route(&mut self, table: &RoutingTable) {
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         let mut rt = summary.key("rt");
         rt.dictionary(3);
@@ -368,8 +368,8 @@ fn auth(fields: &Map) -> Result<Auth, Failure> {
         Some(Value::String(text)) => Ok(Some(Arc::clone(text))),
         Some(Value::Null) | None => Ok(None),
         Some(_) => {
-            let why = format!("`{key}` of an authentication token must be a String.");
-            Err(Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, why))
+            let reason = format!("`{key}` of an authentication token must be a String.");
+            Err(Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, reason))
         }
     };
     Ok(Auth {

@@ -13,10 +13,10 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::time::Sleep;
 
 use super::config::ServerConfig;
-use super::received::Received;
-use super::web_socket::Misuse;
+use super::received::InputReservation;
+use super::web_socket::ProtocolViolation;
 use crate::chunk::{Dechunker, MessageTooLong};
-use crate::limits::{ANNOUNCED_MAX, FORWARD_BYTES_MAX, IDLE_BUFFER_BYTES, TURN_TIME_MAX};
+use crate::limits::{ANNOUNCED_MAX, FORWARD_BYTES_MAX, IDLE_BUFFER_BYTES, TIME_SLICE};
 use crate::message::Request;
 use crate::packstream::{DecodeError, Decoder, Interner};
 use crate::version::Version;
@@ -62,7 +62,7 @@ pub(super) struct InputBuffer<R> {
     /// The size of a large response that the client has not read yet.
     unsent_bytes: usize,
     /// Accounts for queued requests and partial messages.
-    memory: Received,
+    memory: InputReservation,
     resets_queued: usize,
     end: Option<End>,
     /// Wakes the task during slow backend calls. Reused because timers are expensive to create.
@@ -97,7 +97,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
             reader,
             dechunker: Dechunker::new(),
             interner: Interner::new(),
-            memory: Received::new(memory),
+            memory: InputReservation::new(memory),
             received: Instant::now(),
             config,
             version: Version::new(0, 0),
@@ -166,7 +166,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
     }
 
     /// Returns the failure for a client whose input the server has stopped reading.
-    pub fn refusal(&self) -> Option<Failure> {
+    pub fn rejection(&self) -> Option<Failure> {
         match self.end.as_ref()? {
             End::Broken(reason) => Some(Failure::invalid_request(reason.clone())),
             End::OutOfMemory => Some(Failure::out_of_memory()),
@@ -211,19 +211,19 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
 
     /// Reads available input without blocking, for at most one time slice.
     pub fn fill_now(&mut self, cx: &mut Context<'_>) {
-        let mut turn_began = None;
-        while self.end.is_none() && self.may_read_on() && self.poll_fill(cx).is_ready() {
+        let mut slice_start = None;
+        while self.end.is_none() && self.may_read_ahead() && self.poll_fill(cx).is_ready() {
             self.decode();
             self.count_memory();
             let pending = self.queued_bytes + self.dechunker.pending_bytes();
-            let most = self.config.limits.pipelined_bytes_max;
-            if pending > most && self.end.is_none() {
+            let maximum = self.config.limits.pipelined_bytes_max;
+            if pending > maximum && self.end.is_none() {
                 self.end = Some(End::Broken(format!(
-                    "more than {most} bytes were pipelined behind the running request; read the responses \
+                    "more than {maximum} bytes were pipelined behind the running request; read the responses \
                      to earlier requests before sending more"
                 )));
             }
-            if turn_began.get_or_insert(self.received).elapsed() >= TURN_TIME_MAX {
+            if slice_start.get_or_insert(self.received).elapsed() >= TIME_SLICE {
                 return cx.waker().wake_by_ref();
             }
         }
@@ -231,9 +231,9 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
 
     /// Limit read-ahead before authentication: nothing is urgent yet, and unauthenticated clients should use
     /// little memory.
-    fn may_read_on(&self) -> bool {
-        let most = self.config.limits.message_bytes_max_before_authentication;
-        self.authenticated || self.dechunker.pending_bytes() < most
+    fn may_read_ahead(&self) -> bool {
+        let maximum = self.config.limits.message_bytes_max_before_authentication;
+        self.authenticated || self.dechunker.pending_bytes() < maximum
     }
 
     /// See [`discard`].
@@ -246,13 +246,14 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         if self.end.is_some() {
             return Poll::Ready(());
         }
-        let read = pin!(self.reader.read_buf(self.dechunker.roomy_buffer())).poll(cx);
+        let read = pin!(self.reader.read_buf(self.dechunker.reserve_buffer())).poll(cx);
         match std::task::ready!(read) {
             Ok(0) => self.end = Some(End::Closed),
             Ok(_) => self.received = Instant::now(),
             Err(error) => {
-                let misuse = error.get_ref().filter(|inner| inner.is::<Misuse>()).map(ToString::to_string);
-                self.end = Some(misuse.map_or(End::Io(error), End::Broken));
+                let violation =
+                    error.get_ref().filter(|inner| inner.is::<ProtocolViolation>()).map(ToString::to_string);
+                self.end = Some(violation.map_or(End::Io(error), End::Broken));
             }
         }
         Poll::Ready(())

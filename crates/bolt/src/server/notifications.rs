@@ -42,7 +42,7 @@ impl NotificationFilter {
         self.minimum_severity.is_none() && self.disabled.is_empty()
     }
 
-    fn lets_pass(&self, severity: Option<&str>, classification: Option<&str>) -> bool {
+    fn allows(&self, severity: Option<&str>, classification: Option<&str>) -> bool {
         let severe_enough = match self.minimum_severity.as_deref() {
             Some("OFF") => false,
             Some("WARNING") => severity != Some("INFORMATION"),
@@ -55,9 +55,9 @@ impl NotificationFilter {
 /// Caches the encoding of the last warning-free status list. The backend returns the same `Arc` for all reads
 /// until the graph changes.
 #[derive(Default)]
-pub(super) struct NotificationTraits(Option<(Arc<Vec<Value>>, Vec<u8>)>);
+pub(super) struct StatusCache(Option<(Arc<Vec<Value>>, Vec<u8>)>);
 
-impl NotificationTraits {
+impl StatusCache {
     fn write(
         &mut self,
         summary: &mut Summary<'_>,
@@ -81,14 +81,14 @@ pub(super) fn write_done(
     done: &Map,
     version: Version,
     filter: &NotificationFilter,
-    told: &mut NotificationTraits,
+    status_cache: &mut StatusCache,
 ) -> Result<(), EncodeError> {
     for (key, value) in done.iter() {
         match (key.as_ref(), value) {
             ("statuses", Value::List(statuses))
                 if version.has_statuses() && statuses.len() == 1 && filter.is_open() =>
             {
-                told.write(summary, key, statuses)?;
+                status_cache.write(summary, key, statuses)?;
             }
             ("statuses", _) if version.has_statuses() => {
                 summary.value(key, &filtered(value, filter, status_class))?;
@@ -113,7 +113,7 @@ fn filtered(list: &Value, filter: &NotificationFilter, class: Class) -> Value {
     }
     let passes = |entry: &&Value| match entry {
         Value::Map(map) => {
-            class(map).is_none_or(|(severity, classification)| filter.lets_pass(severity, classification))
+            class(map).is_none_or(|(severity, classification)| filter.allows(severity, classification))
         }
         _ => true,
     };
@@ -174,20 +174,20 @@ mod tests {
         status.into()
     }
 
-    fn written(done: &Map, filter: &NotificationFilter, told: &mut NotificationTraits) -> Vec<u8> {
+    fn encode_summary(done: &Map, filter: &NotificationFilter, status_cache: &mut StatusCache) -> Vec<u8> {
         let mut out = Vec::new();
         let mut summary = Summary::begin(&mut out, tag::SUCCESS, Dialect::of(VERSION, false));
-        write_done(&mut summary, done, VERSION, filter, told).expect("it can be encoded");
+        write_done(&mut summary, done, VERSION, filter, status_cache).expect("encode the summary");
         summary.end();
         out
     }
 
     #[test]
-    fn what_was_written_before_is_written_again_only_for_the_very_same_statuses() {
+    fn status_cache_hits_only_for_identical_statuses() {
         let outcome = status(&[("gql_status", "00000")], "");
         let warning = status(&[("gql_status", "01N50")], "INFORMATION");
         let done = |statuses: &[&Value]| {
-            let list: Vec<Value> = statuses.iter().map(|one| (*one).clone()).collect();
+            let list: Vec<Value> = statuses.iter().map(|status| (*status).clone()).collect();
             Map::from_pairs([(Arc::from("statuses"), list.into()), (Arc::from("type"), Value::from("r"))])
         };
         let (plain, warned) = (done(&[&outcome]), done(&[&outcome, &warning]));
@@ -196,7 +196,7 @@ mod tests {
             minimum_severity: Some(Arc::from("WARNING")),
             ..NotificationFilter::default()
         };
-        let mut told = NotificationTraits::default();
+        let mut status_cache = StatusCache::default();
         for (done, filter) in [
             (&plain, &open),
             (&plain, &open),
@@ -207,10 +207,13 @@ mod tests {
             (&plain, &open),
         ] {
             assert_eq!(
-                written(done, filter, &mut told),
-                written(done, filter, &mut NotificationTraits::default())
+                encode_summary(done, filter, &mut status_cache),
+                encode_summary(done, filter, &mut StatusCache::default())
             );
         }
-        assert_ne!(written(&warned, &open, &mut told), written(&warned, &closed, &mut told));
+        assert_ne!(
+            encode_summary(&warned, &open, &mut status_cache),
+            encode_summary(&warned, &closed, &mut status_cache)
+        );
     }
 }

@@ -69,7 +69,7 @@ impl<W: AsyncWrite + Unpin> Output<W> {
     }
 
     /// Returns when the current write stall began, if any.
-    pub fn stuck_since(&self) -> Option<Instant> {
+    pub fn stalled_since(&self) -> Option<Instant> {
         self.progress_at
     }
 

@@ -21,7 +21,7 @@ use tokio_tungstenite::tungstenite::{Error as SocketError, Message};
 
 use super::config::{ConnectionError, ServerConfig};
 use crate::limits::{
-    WEB_MESSAGE_BYTES_MAX, WEB_MESSAGES_AT_ONCE, WEB_READ_BUFFER_BYTES, WEB_REQUEST_BYTES_MAX,
+    WEB_MESSAGE_BYTES_MAX, WEB_MESSAGES_PER_POLL, WEB_READ_BUFFER_BYTES, WEB_REQUEST_BYTES_MAX,
 };
 
 /// The end of an HTTP request without a body.
@@ -37,7 +37,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> AnyStream for S {}
 ///
 /// # Errors
 /// The origin is not allowed. The rejection has already been sent.
-pub(super) async fn answer_request<S>(
+pub(super) async fn handle_upgrade<S>(
     stream: &mut S,
     config: &ServerConfig,
 ) -> Result<Option<Vec<u8>>, ConnectionError>
@@ -49,15 +49,15 @@ where
     let header = |name| request.headers().get(name).map(|value| String::from_utf8_lossy(value.as_bytes()));
     // Browsers always send this header. Any other client could connect without a WebSocket just as well.
     if let Some(origin) = header("origin")
-        && let Some(why) = config.pages.refusal(&origin, &header("host").unwrap_or_default())
+        && let Some(reason) = config.pages.rejection(&origin, &header("host").unwrap_or_default())
     {
-        let answer = refusal("403 Forbidden", &format!("{why}\n"));
-        stream.write_all(&answer).await?;
+        let reply = rejection("403 Forbidden", &format!("{reason}\n"));
+        stream.write_all(&reply).await?;
         stream.shutdown().await?;
-        return Err(ConnectionError::Page(why));
+        return Err(ConnectionError::Page(reason));
     }
-    let mut answer = Vec::new();
-    Ok(write_response(&mut answer, &response).is_ok().then_some(answer))
+    let mut reply = Vec::new();
+    Ok(write_response(&mut reply, &response).is_ok().then_some(reply))
 }
 
 /// Returns None if the request is invalid or too long.
@@ -78,7 +78,7 @@ async fn read_request<S: AsyncRead + Unpin>(stream: &mut S) -> io::Result<Option
 }
 
 /// Returns an HTTP response that closes the connection.
-pub(super) fn refusal(status: &str, body: &str) -> Vec<u8> {
+pub(super) fn rejection(status: &str, body: &str) -> Vec<u8> {
     let length = body.len();
     format!(
         "HTTP/1.1 {status}\r\nContent-Type: text/plain; charset=utf-8\r\n\
@@ -90,12 +90,12 @@ pub(super) fn refusal(status: &str, body: &str) -> Vec<u8> {
 /// WebSocket input that cannot be Bolt.
 #[derive(Clone, Copy, Debug, Error)]
 #[error("{reason}")]
-pub(super) struct Misuse {
+pub(super) struct ProtocolViolation {
     code: CloseCode,
     reason: &'static str,
 }
 
-impl Misuse {
+impl ProtocolViolation {
     fn of(error: &SocketError) -> Self {
         match error {
             SocketError::Capacity(CapacityError::MessageTooLong { .. }) => {
@@ -112,7 +112,7 @@ pub(super) struct WebSocket {
     /// The unread part of the last message.
     unread: Bytes,
     /// Set on a protocol violation. Later input is ignored.
-    misuse: Option<Misuse>,
+    violation: Option<ProtocolViolation>,
     /// Whether the close frame has been sent.
     is_closed: bool,
 }
@@ -129,12 +129,12 @@ impl WebSocket {
             .max_frame_size(Some(WEB_MESSAGE_BYTES_MAX))
             .max_message_size(Some(WEB_MESSAGE_BYTES_MAX));
         let socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
-        Self { socket, unread: Bytes::new(), misuse: None, is_closed: false }
+        Self { socket, unread: Bytes::new(), violation: None, is_closed: false }
     }
 
-    fn refuse(&mut self, misuse: Misuse) -> io::Error {
-        self.misuse = Some(misuse);
-        io::Error::new(io::ErrorKind::InvalidData, misuse)
+    fn reject(&mut self, violation: ProtocolViolation) -> io::Error {
+        self.violation = Some(violation);
+        io::Error::new(io::ErrorKind::InvalidData, violation)
     }
 
     /// Takes the next message. Returns false if there are no more.
@@ -145,7 +145,7 @@ impl WebSocket {
             Some(Ok(Message::Text(_))) => {
                 let reason = "Bolt requires binary messages: set binaryType to arraybuffer, and do not send text \
                      frames";
-                return Err(self.refuse(Misuse { code: CloseCode::Unsupported, reason }));
+                return Err(self.reject(ProtocolViolation { code: CloseCode::Unsupported, reason }));
             }
             None
             | Some(
@@ -153,7 +153,7 @@ impl WebSocket {
                 | Err(SocketError::Protocol(ProtocolError::ResetWithoutClosingHandshake)),
             ) => return Ok(false),
             Some(Err(SocketError::Io(error))) => return Err(error),
-            Some(Err(error)) => return Err(self.refuse(Misuse::of(&error))),
+            Some(Err(error)) => return Err(self.reject(ProtocolViolation::of(&error))),
         }
         Ok(true)
     }
@@ -165,13 +165,13 @@ impl AsyncRead for WebSocket {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if self.misuse.is_some() {
+        if self.violation.is_some() {
             // Drain the input so that the client receives the close reason.
             return Pin::new(self.socket.get_mut()).poll_read(cx, buffer);
         }
         let mut messages = 0;
         while self.unread.is_empty() {
-            if messages == WEB_MESSAGES_AT_ONCE {
+            if messages == WEB_MESSAGES_PER_POLL {
                 // Empty messages and pings could keep this thread busy for as long as they arrive.
                 cx.waker().wake_by_ref();
                 return Poll::Pending;
@@ -190,37 +190,37 @@ impl AsyncRead for WebSocket {
 
 impl AsyncWrite for WebSocket {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        ready!(self.socket.poll_ready_unpin(cx)).map_err(of_writing)?;
+        ready!(self.socket.poll_ready_unpin(cx)).map_err(write_error)?;
         let length = bytes.len().min(WEB_MESSAGE_BYTES_MAX);
         let message = Message::Binary(Bytes::copy_from_slice(&bytes[..length]));
-        self.socket.start_send_unpin(message).map_err(of_writing)?;
+        self.socket.start_send_unpin(message).map_err(write_error)?;
         Poll::Ready(Ok(length))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.socket.poll_flush_unpin(cx).map_err(of_writing)
+        self.socket.poll_flush_unpin(cx).map_err(write_error)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if !self.is_closed {
-            ready!(self.socket.poll_ready_unpin(cx)).map_err(of_writing)?;
+            ready!(self.socket.poll_ready_unpin(cx)).map_err(write_error)?;
             self.is_closed = true;
-            let frame = match self.misuse {
-                Some(misuse) => CloseFrame { code: misuse.code, reason: misuse.reason.into() },
+            let frame = match self.violation {
+                Some(violation) => CloseFrame { code: violation.code, reason: violation.reason.into() },
                 None => CloseFrame { code: CloseCode::Normal, reason: "".into() },
             };
             match self.socket.start_send_unpin(Message::Close(Some(frame))) {
                 // The client closed first, so only the reply needs flushing.
                 Ok(()) | Err(SocketError::Protocol(ProtocolError::SendAfterClosing)) => {}
-                Err(error) => return Poll::Ready(Err(of_writing(error))),
+                Err(error) => return Poll::Ready(Err(write_error(error))),
             }
         }
-        ready!(self.socket.poll_flush_unpin(cx)).map_err(of_writing)?;
+        ready!(self.socket.poll_flush_unpin(cx)).map_err(write_error)?;
         Pin::new(self.socket.get_mut()).poll_shutdown(cx)
     }
 }
 
-fn of_writing(error: SocketError) -> io::Error {
+fn write_error(error: SocketError) -> io::Error {
     match error {
         SocketError::Io(error) => error,
         error => io::Error::new(io::ErrorKind::BrokenPipe, error),

@@ -93,7 +93,11 @@ impl Session for ScriptSession {
     ) -> Result<PullReply, Failure> {
         match self.query.as_ref() {
             "hang" => {
-                self.raised.subscribe().wait_for(|raised| *raised).await.expect("the sender lives here");
+                self.raised
+                    .subscribe()
+                    .wait_for(|raised| *raised)
+                    .await
+                    .expect("the session owns the sender");
                 return Err(Failure::terminated());
             }
             "announced" => records.record(&[Value::Integer(self.announced)], &NoGraph),

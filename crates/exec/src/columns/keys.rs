@@ -141,12 +141,12 @@ impl<'a> KeyTable<'a> {
                         break *found.get();
                     }
                     Entry::Occupied(_) => code = next_code(code, &mut probes)?,
-                    Entry::Vacant(place) => {
+                    Entry::Vacant(position) => {
                         for (own, column) in self.columns.iter_mut().zip(columns) {
                             own.push_from(column, row);
                         }
                         new.push(row as u32);
-                        break *place.insert(count);
+                        break *position.insert(count);
                     }
                 }
             });
@@ -179,7 +179,7 @@ mod tests {
     use crate::columns::cell::NULL_ID;
 
     #[test]
-    fn keys_with_one_code_stay_apart_and_equivalent_keys_do_not() {
+    fn colliding_keys_stay_distinct_and_equivalent_keys_merge() {
         let mut keys = KeyTable::default();
         let mut insert = |column: ChunkColumn<'static>| keys.insert(&[&column], 2).unwrap().numbers;
         assert_eq!(insert(ChunkColumn::Integers(vec![1, NULL_ID.cast_signed()])), [0, 1]);
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn pairs_of_large_ids_with_one_code_stay_apart() {
+    fn colliding_pairs_of_large_ids_stay_distinct() {
         let [first, second] = [vec![1, 0, 1], vec![0, 1 << 32, 0]].map(ChunkColumn::Nodes);
         assert_eq!(KeyTable::default().insert(&[&first, &second], 3).unwrap().numbers, [0, 1, 0]);
     }

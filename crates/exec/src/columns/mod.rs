@@ -38,7 +38,7 @@ const FIRST_ROWS: usize = 32;
 
 /// State shared by all operators of an execution.
 #[derive(Clone, Copy)]
-struct Setting<'a> {
+struct RuntimeConfig<'a> {
     graph: &'a Graph,
     /// The number of slots of a row.
     slots: usize,
@@ -63,10 +63,10 @@ impl<'a> Columns<'a> {
         graph: &'a Graph,
         context: &mut Context<'a>,
     ) -> Result<Self> {
-        let setting = Setting { graph, slots: plan.slots(), chunks };
+        let config = RuntimeConfig { graph, slots: plan.slots(), chunks };
         let need = Need { slots: SlotSet::of(&plan.root().slots), takes_weights: false, takes_all: false };
         let number = (plan.mode() == PlanMode::Profile).then_some(1);
-        let mut pipeline = Pipeline::of(&plan.root().input, number, need, setting, context)?;
+        let mut pipeline = Pipeline::of(&plan.root().input, number, need, config, context)?;
         pipeline.feed(Chunk::new(1));
         let wanted_max = chunks.rows.get();
         Ok(Columns { pipeline, chunk: Chunk::new(0), at: 0, wanted: FIRST_ROWS.min(wanted_max), wanted_max })

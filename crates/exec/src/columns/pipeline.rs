@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::chunk::Chunk;
 use super::steps::{Need, PlanStep, StepRole, chain};
-use super::{Result, Setting, stages};
+use super::{Result, RuntimeConfig, stages};
 use crate::expression::Context;
 use crate::plan::Operator;
 
@@ -25,7 +25,7 @@ pub(super) trait Stage<'a> {
 
 pub(super) struct Pipeline<'a> {
     pub(super) steps: Vec<PlanStep<'a>>,
-    pub(super) setting: Setting<'a>,
+    pub(super) config: RuntimeConfig<'a>,
     stages: Vec<Box<dyn Stage<'a> + 'a>>,
     /// Chunks queued for the first stage.
     pub(super) input: VecDeque<Chunk<'a>>,
@@ -37,19 +37,19 @@ impl<'a> Pipeline<'a> {
         operator: &'a Operator,
         number: Option<usize>,
         need: Need,
-        setting: Setting<'a>,
+        config: RuntimeConfig<'a>,
         context: &mut Context<'a>,
     ) -> Result<Self> {
-        Self::new(chain(operator, number, need, setting.graph), setting, context)
+        Self::new(chain(operator, number, need, config.graph), config, context)
     }
 
     pub(super) fn new(
         steps: Vec<PlanStep<'a>>,
-        setting: Setting<'a>,
+        config: RuntimeConfig<'a>,
         context: &mut Context<'a>,
     ) -> Result<Self> {
-        let stages = steps.iter().map(|step| stages::build(step, setting, context)).collect::<Result<_>>()?;
-        Ok(Pipeline { steps, setting, stages, input: VecDeque::new() })
+        let stages = steps.iter().map(|step| stages::build(step, config, context)).collect::<Result<_>>()?;
+        Ok(Pipeline { steps, config, stages, input: VecDeque::new() })
     }
 
     pub(super) fn feed(&mut self, input: Chunk<'a>) {
@@ -66,7 +66,7 @@ impl<'a> Pipeline<'a> {
 
     /// Returns a chunk of full size, for a caller that reads all rows.
     pub(super) fn next_full(&mut self, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
-        self.next(self.setting.chunks.rows.get(), context)
+        self.next(self.config.chunks.rows.get(), context)
     }
 
     /// Like `next`, for a range of stages. The first one reads `input`.
@@ -78,22 +78,22 @@ impl<'a> Pipeline<'a> {
         context: &mut Context<'a>,
     ) -> Result<Option<Chunk<'a>>> {
         let Some(last) = stages.clone().next_back() else { return Ok(input.pop_front()) };
-        let mut asked = wanted;
+        let mut requested = wanted;
         loop {
             if let Some(chunk) = self.run(last, context, |stage, context| stage.next(wanted, context))? {
                 context.steps(chunk.rows)?;
                 return Ok(Some(chunk));
             }
-            asked = asked.min(self.stages[last].input_rows_max());
-            if asked == 0 {
+            requested = requested.min(self.stages[last].input_rows_max());
+            if requested == 0 {
                 return Ok(None);
             }
-            let Some(chunk) = self.next_of(stages.start..last, input, asked, context)? else {
+            let Some(chunk) = self.next_of(stages.start..last, input, requested, context)? else {
                 return Ok(None);
             };
             self.run(last, context, |stage, context| stage.feed(chunk, context).map(|()| None))?;
             // Request more input next time, in case this yields no rows.
-            asked = (asked * 2).min(self.setting.chunks.rows.get());
+            requested = (requested * 2).min(self.config.chunks.rows.get());
         }
     }
 

@@ -37,7 +37,7 @@ pub(super) enum StepRole {
     /// The stage processes rows independently and can be parallelized.
     EachRow,
     /// The stage keeps state across input rows.
-    Remembers,
+    Stateful,
 }
 
 fn role(operator: &Operator) -> StepRole {
@@ -51,7 +51,7 @@ fn role(operator: &Operator) -> StepRole {
         | O::RunOnGraph(_)
         | O::LoadCsv(_) => StepRole::Source,
         O::Distinct(_) | O::Skip(_) | O::Limit(_) | O::HashJoin(_) | O::CartesianProduct(_) => {
-            StepRole::Remembers
+            StepRole::Stateful
         }
         _ => StepRole::EachRow,
     }
@@ -72,7 +72,7 @@ impl PlanStep<'_> {
                 if others == SlotSet::NONE && !o.slots.is_empty() {
                     StepRole::Source
                 } else {
-                    StepRole::Remembers
+                    StepRole::Stateful
                 }
             }
             operator => role(operator),
@@ -81,12 +81,16 @@ impl PlanStep<'_> {
 
     /// Returns the needed slots that a child writes, or an operator below it.
     pub(super) fn slots_from(&self, child: &Operator) -> SlotSet {
-        self.need.slots & child.over_tree(Operator::slots_written)
+        self.need.slots & child.subtree_slots(Operator::slots_written)
     }
 
     /// Returns the number of a child, if the plan is profiled. The input is child 0.
     pub(super) fn number_of(&self, child: usize) -> Option<usize> {
-        Some(self.number? + 1 + self.operator.children()[..child].iter().map(|one| one.size()).sum::<usize>())
+        Some(
+            self.number?
+                + 1
+                + self.operator.children()[..child].iter().map(|sibling| sibling.size()).sum::<usize>(),
+        )
     }
 
     /// Returns what this operator needs from its input.
@@ -96,7 +100,7 @@ impl PlanStep<'_> {
             Operator::Projection(o) => {
                 used_by(computed(o, self.need.slots).map(|(_, expression)| expression))
             }
-            operator => operator.above_input(Operator::slots_used),
+            operator => operator.slots_above_input(Operator::slots_used),
         };
         let need = Need { slots: self.need.slots | used, ..self.need };
         match self.operator {
@@ -153,9 +157,9 @@ pub(super) fn chain<'a>(
 /// are only counted.
 fn counted_pair<'a>(steps: &[PlanStep<'a>], step: &PlanStep<'a>) -> Option<(usize, &'a Expand)> {
     let Operator::Expand(second) = step.operator else { return None };
-    let at = steps
-        .iter()
-        .rposition(|one| !(matches!(one.operator, Operator::Filter(_)) && one.conditions.is_empty()))?;
+    let at = steps.iter().rposition(|candidate| {
+        !(matches!(candidate.operator, Operator::Filter(_)) && candidate.conditions.is_empty())
+    })?;
     let Operator::Expand(first) = steps[at].operator else { return None };
     let written = SlotSet::of(&[first.relationship, first.to, second.relationship, second.to]);
     let is_counted = step.need.takes_weights && step.need.slots & written == SlotSet::NONE;
@@ -164,7 +168,7 @@ fn counted_pair<'a>(steps: &[PlanStep<'a>], step: &PlanStep<'a>) -> Option<(usiz
 
 fn add_conjuncts<'a>(predicate: &'a Expression, conjuncts: &mut Vec<&'a Expression>) {
     match predicate {
-        Expression::And { operands } => operands.iter().for_each(|one| add_conjuncts(one, conjuncts)),
+        Expression::And { operands } => operands.iter().for_each(|operand| add_conjuncts(operand, conjuncts)),
         other => conjuncts.push(other),
     }
 }
@@ -189,7 +193,7 @@ fn is_certain(condition: &Expression, input: &Operator, graph: &Graph) -> bool {
     // A restricted graph has no precomputed counts.
     !graph.is_restricted()
         && !types.is_empty()
-        && types.iter().all(|one| all_lead_to(one, direction, name, graph))
+        && types.iter().all(|type_name| all_lead_to(type_name, direction, name, graph))
 }
 
 fn all_lead_to(type_name: &Arc<str>, direction: PatternDirection, label: &str, graph: &Graph) -> bool {

@@ -139,8 +139,9 @@ impl<'a> Execution<'a> {
         }
         self.context.memory.resume(self.used_bytes);
         self.context.check()?;
-        let batch =
-            self.plan.with_stack(|| if self.slots.is_empty() { self.run_out() } else { self.batch() });
+        let batch = self
+            .plan
+            .with_stack(|| if self.slots.is_empty() { self.run_to_completion() } else { self.batch() });
         self.used_bytes = self.context.memory.used_bytes();
         batch
     }
@@ -184,7 +185,7 @@ impl<'a> Execution<'a> {
     }
 
     /// Runs a statement without result columns to completion.
-    fn run_out(&mut self) -> Result<Option<Batch>, ExecError> {
+    fn run_to_completion(&mut self) -> Result<Option<Batch>, ExecError> {
         while self.runner.next(&mut self.row, &mut self.context)? {
             self.rows += 1;
         }

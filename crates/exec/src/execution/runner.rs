@@ -67,12 +67,12 @@ impl<'a> Runner<'a> {
     #[inline]
     pub(crate) fn next(&mut self, row: &mut [Value], context: &mut Context<'a>) -> Result<bool, ExecError> {
         // This error signals a runtime switch.
-        let pulled = if context.statement.can_have_columns() {
+        let pulled = if context.statement.can_switch_to_columns() {
             Err(ExecError::budget_spent())
         } else {
             self.pull(row, context)
         };
-        let found = pulled.or_else(|error| self.change_runtime(error, row, context))?;
+        let found = pulled.or_else(|error| self.switch_runtime(error, row, context))?;
         self.returned += 1;
         Ok(found)
     }
@@ -87,7 +87,7 @@ impl<'a> Runner<'a> {
 
     /// Switches runtimes and returns the next row, if that can resolve the error.
     #[cold]
-    fn change_runtime(
+    fn switch_runtime(
         &mut self,
         error: ExecError,
         row: &mut [Value],
@@ -95,16 +95,16 @@ impl<'a> Runner<'a> {
     ) -> Result<bool, ExecError> {
         let open = if self.has_columns() && may_differ_by_rows(&error) {
             rows
-        } else if error.kind == ErrorKind::BudgetSpent && context.statement.can_have_columns() {
+        } else if error.kind == ErrorKind::BudgetSpent && context.statement.can_switch_to_columns() {
             context.with_recorder(|recorder| promote(recorder, self.plan, context.parameters));
             preferred
         } else {
             return Err(error);
         };
-        context.begin_again();
+        context.reset_for_rerun();
         row.fill(Value::Null);
         self.runtime = open(self.plan, context)?;
         let found = (0..=self.returned).try_fold(true, |is_more, _| Ok(is_more && self.pull(row, context)?));
-        found.or_else(|error| self.change_runtime(error, row, context))
+        found.or_else(|error| self.switch_runtime(error, row, context))
     }
 }

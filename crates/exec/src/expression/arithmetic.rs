@@ -82,7 +82,7 @@ pub(crate) fn add(a: Value, b: Value, context: &mut Context<'_>) -> Result<Value
         (Value::List(x), y) => {
             let more = if let Value::List(y) = &y { y.as_slice() } else { std::slice::from_ref(&y) };
             context.check_addition(&x, more)?;
-            extended(x, more, context)
+            extend_list(x, more, context)
         }
         (x, Value::List(y)) => {
             context.memory.ensure_list(y.len() + 1)?;
@@ -114,7 +114,7 @@ fn concatenate(x: &str, y: &str, context: &Context<'_>) -> Result<Value, ExecErr
 
 /// Appends elements to a list. If nothing else refers to the list, for example because it is the result of
 /// another `+`, it is extended in place.
-fn extended(mut list: Arc<Vec<Value>>, more: &[Value], context: &Context<'_>) -> Result<Value, ExecError> {
+fn extend_list(mut list: Arc<Vec<Value>>, more: &[Value], context: &Context<'_>) -> Result<Value, ExecError> {
     let length = list.len() + more.len();
     context.memory.ensure_list(length)?;
     if let Some(items) = Arc::get_mut(&mut list) {

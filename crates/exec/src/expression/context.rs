@@ -173,10 +173,10 @@ impl<'a> Context<'a> {
     }
 
     /// Resets operator state and measurements before the plan is rerun.
-    pub(crate) fn begin_again(&mut self) {
+    pub(crate) fn reset_for_rerun(&mut self) {
         self.subplans.clear();
         self.lists = Lists::default();
-        self.memory.forget_operators();
+        self.memory.reset_operators();
         self.statement.profile.clear();
         (self.statement.helpers, self.statement.waits_for_columns) = (0, false);
     }

@@ -65,7 +65,7 @@ pub(super) fn property(value: &Value, key: KeyRef, context: &mut Context<'_>) ->
                 return Ok(found);
             }
             let left = context.statement.dangling.get(id).ok_or_else(|| deleted_relationship(*id))?;
-            let kept = left.properties.iter().find(|(one, _)| Some(*one) == key);
+            let kept = left.properties.iter().find(|(stored_key, _)| Some(*stored_key) == key);
             Ok(kept.map_or(Value::Null, |(_, value)| value.clone()))
         }
         other => property_of_value(other, context.tokens.key_name(key)),
@@ -95,7 +95,9 @@ fn property_of_value(value: &Value, name: &str) -> Result<Value, ExecError> {
     match value {
         Value::Null => Ok(Value::Null),
         Value::Map(map) => Ok(map.get(name).cloned().unwrap_or_default()),
-        Value::VirtualRelationship(one) => Ok(one.properties.get(name).cloned().unwrap_or_default()),
+        Value::VirtualRelationship(relationship) => {
+            Ok(relationship.properties.get(name).cloned().unwrap_or_default())
+        }
         Value::Copied(copied) if let Some(properties) = copied.properties() => {
             Ok(properties.get(name).cloned().unwrap_or_default())
         }
@@ -120,7 +122,7 @@ pub(crate) fn entity_properties(value: &Value, context: &Context<'_>) -> Result<
     let named = |(key, value)| context.memory.check().map(|()| (graph.property_key_name(key).clone(), value));
     let pairs: Result<Vec<(Arc<str>, Value)>, _> = match value {
         Value::Map(map) => return Ok(Some(map.clone())),
-        Value::VirtualRelationship(one) => return Ok(Some(Arc::clone(&one.properties))),
+        Value::VirtualRelationship(relationship) => return Ok(Some(Arc::clone(&relationship.properties))),
         Value::Copied(copied) => return Ok(copied.properties().cloned()),
         Value::Node(id) if !graph.node_exists(*id) => return Err(deleted_node(*id)),
         Value::Node(id) => graph.node_properties(*id).map(named).collect(),
@@ -175,7 +177,9 @@ fn test_labels(value: &Value, labels: &Labels, context: &mut Context<'_>) -> boo
                 let wanted = context.tokens.relationship_type(*type_ref, context.access.graph());
                 wanted.is_some() && wanted == relationship_type(*id, context)
             }
-            Value::VirtualRelationship(one) => one.type_name == *context.tokens.type_name(*type_ref),
+            Value::VirtualRelationship(relationship) => {
+                relationship.type_name == *context.tokens.type_name(*type_ref)
+            }
             Value::Copied(copied) => copied.has_label(context.tokens.type_name(*type_ref)),
             _ => false,
         },

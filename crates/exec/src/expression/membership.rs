@@ -114,7 +114,7 @@ impl Lists {
         }
         let Some(known) = self.known.iter_mut().find(|known| known.list.as_ptr() == Arc::as_ptr(items))
         else {
-            self.remember(items);
+            self.cache_list(items);
             return Ok(contained(value, list));
         };
         if known.elements.is_none() {
@@ -124,7 +124,7 @@ impl Lists {
         Ok(found.unwrap_or_else(|| contained(value, list)))
     }
 
-    fn remember(&mut self, list: &Arc<Vec<Value>>) {
+    fn cache_list(&mut self, list: &Arc<Vec<Value>>) {
         let new = Known { list: Arc::downgrade(list), elements: None };
         if self.known.len() < LISTS_MAX {
             self.known.push(new);
@@ -170,17 +170,17 @@ mod tests {
     }
 
     #[test]
-    fn hashes_give_the_answers_of_a_search() {
+    fn hash_lookup_matches_linear_search() {
         let nulls = [Value::Null, list(vec![Value::Integer(1), Value::Null])];
-        let asked: Vec<Value> = values().into_iter().chain(nulls.clone()).collect();
+        let requested: Vec<Value> = values().into_iter().chain(nulls.clone()).collect();
         for more in [vec![], vec![nulls[0].clone()], vec![nulls[1].clone()], nulls.to_vec()] {
-            for left_out in 0..values().len() {
+            for omitted in 0..values().len() {
                 let mut items: Vec<Value> = values();
-                items.remove(left_out);
+                items.remove(omitted);
                 items.extend(more.clone());
                 let searched = list(items);
                 let (mut lists, memory) = (Lists::default(), Memory::new(usize::MAX));
-                for value in asked.iter().chain(&asked) {
+                for value in requested.iter().chain(&requested) {
                     let found = lists.contain(value, &searched, &memory, || Ok(())).unwrap();
                     assert_eq!(found, contained(value, &searched), "{value:?} IN {searched:?}");
                 }

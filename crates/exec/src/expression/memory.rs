@@ -13,7 +13,7 @@ use std::cell::Cell;
 use samyama_base::allocator::balance_bytes;
 use samyama_graph::{Graph, Value};
 
-use super::shared_memory::{BYTES_FREE, Share};
+use super::shared_memory::{Share, UNTRACKED_BYTES};
 use crate::ExecError;
 use crate::limits::{LIST_LENGTH_MAX, STRING_BYTES_MAX};
 
@@ -64,7 +64,7 @@ impl<'a> Memory<'a> {
     /// Attaches this execution to the shared memory budget.
     pub(crate) fn join(&mut self, share: Share<'a>) {
         self.share = Some(share);
-        self.covered_bytes.set(BYTES_FREE);
+        self.covered_bytes.set(UNTRACKED_BYTES);
     }
 
     /// Reserves shared memory for `bytes` in addition to the retained rows.
@@ -192,7 +192,7 @@ impl<'a> Memory<'a> {
         ))
     }
 
-    pub(crate) fn forget_operators(&mut self) {
+    pub(crate) fn reset_operators(&mut self) {
         self.operators.clear();
     }
 

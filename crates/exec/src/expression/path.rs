@@ -33,11 +33,11 @@ pub(super) fn build(slots: &[usize], row: &[Value], context: &mut Context<'_>) -
             (Value::Relationship(id), _) => here = step(&mut steps, here, *id, context)?,
             (Value::List(ids), _) => {
                 for id in ids.iter() {
-                    let Value::Relationship(id) = id else { return Err(no_part(id)) };
+                    let Value::Relationship(id) = id else { return Err(invalid_part(id)) };
                     here = step(&mut steps, here, *id, context)?;
                 }
             }
-            (other, _) => return Err(no_part(other)),
+            (other, _) => return Err(invalid_part(other)),
         }
         if here != node(end)? {
             return Err(ExecError::internal("the parts of a path are not connected"));
@@ -72,9 +72,9 @@ fn step(
 }
 
 fn node(value: &Value) -> Result<NodeId, ExecError> {
-    if let Value::Node(id) = value { Ok(*id) } else { Err(no_part(value)) }
+    if let Value::Node(id) = value { Ok(*id) } else { Err(invalid_part(value)) }
 }
 
-fn no_part(value: &Value) -> ExecError {
+fn invalid_part(value: &Value) -> ExecError {
     ExecError::internal(format!("{} as a part of a path", value.type_name()))
 }

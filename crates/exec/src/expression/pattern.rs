@@ -93,7 +93,7 @@ pub(crate) fn compile_quickly(java: &str, matching: Matching, ending: Ending) ->
     if java.len() > QUICK_OPERAND_LENGTH_MAX {
         return None;
     }
-    let translated = translate(java, matching, ending).ok().filter(|one| one.unicode_sets <= 1)?;
+    let translated = translate(java, matching, ending).ok().filter(|output| output.unicode_sets <= 1)?;
     build(&translated, QUICK_REGEX_BYTES_MAX).ok()
 }
 
@@ -254,9 +254,9 @@ impl Translator<'_> {
             while let Some(c) = self.rest.next_if(|c| *c != '}') {
                 bounds.push(c);
             }
-            let (least, most) = bounds.split_once(',').unwrap_or((&bounds, ""));
+            let (least, max_count) = bounds.split_once(',').unwrap_or((&bounds, ""));
             let is_number = |text: &str| text.bytes().all(|digit| digit.is_ascii_digit());
-            if !self.take('}') || least.is_empty() || !is_number(least) || !is_number(most) {
+            if !self.take('}') || least.is_empty() || !is_number(least) || !is_number(max_count) {
                 return Err("illegal repetition".to_owned());
             }
             self.out.push_str(&format!("{bounds}}}"));
@@ -453,7 +453,7 @@ mod tests {
 
     /// Expected results are from Neo4j 5.26.
     #[test]
-    fn patterns_mean_what_they_mean_in_java() {
+    fn patterns_follow_java_semantics() {
         let table = [
             ("é", r"\w", false),
             ("é", r"(?U)\w", true),
@@ -503,7 +503,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_that_would_take_seconds_to_compile_are_refused() {
+    fn expensive_patterns_are_rejected() {
         for part in [r"[\x{0}-\x{10ffff}]", r"\p{L}", r"\w"] {
             assert!(translate(&format!("(?iU){}", part.repeat(1_000))).unwrap_err().contains("more than 64"));
         }
@@ -515,7 +515,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_supported_is_named() {
+    fn errors_name_unsupported_features() {
         let table = [
             ("(?=a)a", "look-ahead"),
             ("(?<!a)a", "look-behind"),

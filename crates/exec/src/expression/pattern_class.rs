@@ -81,15 +81,15 @@ impl Translator<'_> {
 
     /// Returns a range of characters. If case is ignored for ASCII only, adds the letters of the other case.
     fn range(&self, first: char, last: char) -> String {
-        let written = |first: char, last: char| format!("{}-{}", literal(first), literal(last));
-        let mut range = written(first, last);
+        let format_range = |first: char, last: char| format!("{}-{}", literal(first), literal(last));
+        let mut range = format_range(first, last);
         if self.flags.ignore_case && !self.flags.unicode_case {
             for (low, high) in [('a', 'z'), ('A', 'Z')] {
                 let (from, to) = (first.max(low), last.min(high));
                 if from <= to {
                     let swapped =
                         |c: char| if low == 'a' { c.to_ascii_uppercase() } else { c.to_ascii_lowercase() };
-                    range.push_str(&written(swapped(from), swapped(to)));
+                    range.push_str(&format_range(swapped(from), swapped(to)));
                 }
             }
         }
@@ -108,11 +108,11 @@ pub(super) fn shorthand(letter: char, flags: Flags) -> Option<String> {
         'v' => r"\n\x0B\f\r\x{85}\x{2028}\x{2029}",
         _ => return None,
     };
-    Some(either(members, letter.is_ascii_uppercase()))
+    Some(nested_class(members, letter.is_ascii_uppercase()))
 }
 
 /// Returns the members as a nested class. Only a nested class can be negated inside another class.
-fn either(members: &str, is_negated: bool) -> String {
+fn nested_class(members: &str, is_negated: bool) -> String {
     format!("[{}{members}]", if is_negated { "^" } else { "" })
 }
 
@@ -121,7 +121,7 @@ pub(super) fn named(name: &str, is_negated: bool, flags: Flags) -> Result<String
     if !flags.unicode_classes
         && let Some(members) = posix(name, flags.ignore_case)
     {
-        return Ok(either(members, is_negated));
+        return Ok(nested_class(members, is_negated));
     }
     let unknown = || format!("the character property `{name}` is not supported");
     let property = match name {
@@ -133,9 +133,9 @@ pub(super) fn named(name: &str, is_negated: bool, flags: Flags) -> Result<String
         "Space" | "javaWhitespace" => "White_Space",
         "Cntrl" => "Cc",
         "javaLetter" => "L",
-        "L1" => return Ok(either(r"\x00-\xFF", is_negated)),
-        "LC" => return Ok(either(r"\p{Lu}\p{Ll}\p{Lt}", is_negated)),
-        "LD" | "Alnum" | "javaLetterOrDigit" => return Ok(either(r"\p{L}\p{Nd}", is_negated)),
+        "L1" => return Ok(nested_class(r"\x00-\xFF", is_negated)),
+        "LC" => return Ok(nested_class(r"\p{Lu}\p{Ll}\p{Lt}", is_negated)),
+        "LD" | "Alnum" | "javaLetterOrDigit" => return Ok(nested_class(r"\p{L}\p{Nd}", is_negated)),
         // A general category has a name of one or two letters. All other names need a prefix.
         name if name.len() <= 2 => name,
         name => {

@@ -15,7 +15,7 @@ use crate::interface::resources::{Growth, SharedMemory};
 use crate::{ExecError, WaitLimits};
 
 /// Untracked allowance per statement, so short statements do not contend on one counter.
-pub(crate) const BYTES_FREE: usize = 256 << 10;
+pub(crate) const UNTRACKED_BYTES: usize = 256 << 10;
 /// The reservation granularity beyond the allowance.
 const STEP_BYTES: usize = 1 << 20;
 /// Growth is rechecked whenever the statement's changes double or grow by half of this.
@@ -53,17 +53,17 @@ impl<'a> Share<'a> {
     /// Grows the reservation to cover `bytes`, less the free allowance. Returns the usage now covered.
     pub(crate) fn cover(&self, bytes: usize) -> Result<usize, ExecError> {
         let taken = self.taken.get();
-        let missing = bytes.saturating_sub(BYTES_FREE + taken).next_multiple_of(STEP_BYTES);
+        let missing = bytes.saturating_sub(UNTRACKED_BYTES + taken).next_multiple_of(STEP_BYTES);
         if !self.memory.take(missing) {
             self.wait_for(missing)?;
         }
         self.taken.set(taken + missing);
-        Ok(BYTES_FREE + taken + missing)
+        Ok(UNTRACKED_BYTES + taken + missing)
     }
 
     fn wait_for(&self, bytes: usize) -> Result<(), ExecError> {
         if !self.wait_limits.may_wait {
-            return Err(if self.may_move { ExecError::budget_spent() } else { self.memory.refusal() });
+            return Err(if self.may_move { ExecError::budget_spent() } else { self.memory.rejection() });
         }
         self.timed_out.set(None);
         let (waiters, began) = (self.memory.waiters(), Instant::now());
@@ -81,7 +81,7 @@ impl<'a> Share<'a> {
             if now >= until {
                 waiter.time_out();
                 self.timed_out.set(Some(waiter));
-                return Err(self.memory.refusal());
+                return Err(self.memory.rejection());
             }
         }
     }
@@ -94,16 +94,16 @@ impl<'a> Share<'a> {
         let allowed = match self.growth_allowed.get().checked_sub(counted) {
             Some(left @ 1..) => left,
             _ => {
-                let step = (2 * growth).clamp(BYTES_FREE, GROWTH_STEP_BYTES);
-                let next = index_bytes.max(step - BYTES_FREE);
+                let step = (2 * growth).clamp(UNTRACKED_BYTES, GROWTH_STEP_BYTES);
+                let next = index_bytes.max(step - UNTRACKED_BYTES);
                 self.memory.check_growth(Growth {
                     graph,
                     statement_bytes: growth + next,
                     next_bytes: counted,
                 })?;
-                if next > self.growth_taken.get().max(BYTES_FREE) {
+                if next > self.growth_taken.get().max(UNTRACKED_BYTES) {
                     if !self.memory.take(next - self.growth_taken.get()) {
-                        return Err(self.memory.refusal());
+                        return Err(self.memory.rejection());
                     }
                     self.growth_taken.set(next);
                 }

@@ -66,7 +66,7 @@ pub struct Statement<'a> {
 }
 
 impl Statement<'_> {
-    pub(crate) fn can_have_columns(&self) -> bool {
+    pub(crate) fn can_switch_to_columns(&self) -> bool {
         self.waits_for_columns && self.reads.as_ref().is_some_and(|recorder| recorder.borrow().is_large())
     }
 }
@@ -120,11 +120,11 @@ impl Context<'_> {
             self.memory.keep(bytes)?;
         }
         // This error tells `crate::execution::runner` to switch runtimes.
-        if self.statement.can_have_columns() { Err(ExecError::budget_spent()) } else { self.check() }
+        if self.statement.can_switch_to_columns() { Err(ExecError::budget_spent()) } else { self.check() }
     }
 
     /// Counts a store access and records the read.
-    pub(crate) fn note(&mut self, read: impl FnOnce() -> Read) {
+    pub(crate) fn record_read(&mut self, read: impl FnOnce() -> Read) {
         self.statement.hits += 1;
         self.depend_on(read);
     }
@@ -172,9 +172,12 @@ impl Context<'_> {
                     .flat_map(|step| [Entity::Relationship(step.relationship), Entity::Node(step.node)]);
                 steps.chain([Entity::Node(path.start)]).for_each(record);
             }
-            Value::VirtualRelationship(one) => {
-                [one.start, one.end].map(Entity::Node).into_iter().for_each(record);
-                one.properties.iter().try_for_each(|(_, item)| self.depend_on_entities(item, read))?;
+            Value::VirtualRelationship(relationship) => {
+                [relationship.start, relationship.end].map(Entity::Node).into_iter().for_each(record);
+                relationship
+                    .properties
+                    .iter()
+                    .try_for_each(|(_, item)| self.depend_on_entities(item, read))?;
             }
             other => Entity::of(other).into_iter().for_each(record),
         }

@@ -47,7 +47,7 @@ impl<T> Default for PlanNames<T> {
 }
 
 /// Returns the position of a name in a table, and adds the name if it is new.
-fn place<T>(PlanNames { ids, positions }: &mut PlanNames<T>, name: &Arc<str>) -> u32 {
+fn intern<T>(PlanNames { ids, positions }: &mut PlanNames<T>, name: &Arc<str>) -> u32 {
     let at = match ids.iter().take(LISTED_MAX).position(|(known, _)| known == name) {
         Some(at) => at,
         None if ids.len() < LISTED_MAX => ids.len(),
@@ -62,17 +62,17 @@ fn place<T>(PlanNames { ids, positions }: &mut PlanNames<T>, name: &Arc<str>) ->
 impl TokenCache {
     pub fn add_key(&mut self, name: &Arc<str>) -> KeyRef {
         self.epoch = None;
-        KeyRef(place(&mut self.keys, name))
+        KeyRef(intern(&mut self.keys, name))
     }
 
     pub fn add_label(&mut self, name: &Arc<str>) -> LabelRef {
         self.epoch = None;
-        LabelRef(place(&mut self.labels, name))
+        LabelRef(intern(&mut self.labels, name))
     }
 
     pub fn add_type(&mut self, name: &Arc<str>) -> TypeRef {
         self.epoch = None;
-        TypeRef(place(&mut self.types, name))
+        TypeRef(intern(&mut self.types, name))
     }
 
     #[inline]

@@ -36,9 +36,14 @@ fn deep_copy(value: &Value) -> Value {
         Value::Map(map) => Value::Map(copy_map(map)),
         Value::Path(path) => Value::Path(Arc::new((**path).clone())),
         Value::Copied(entity) => Value::Copied(copy_entity(entity)),
-        Value::VirtualRelationship(one) => {
-            let (type_name, properties) = (copy_string(&one.type_name), copy_map(&one.properties));
-            Value::VirtualRelationship(Arc::new(VirtualRelationship { type_name, properties, ..**one }))
+        Value::VirtualRelationship(relationship) => {
+            let (type_name, properties) =
+                (copy_string(&relationship.type_name), copy_map(&relationship.properties));
+            Value::VirtualRelationship(Arc::new(VirtualRelationship {
+                type_name,
+                properties,
+                ..**relationship
+            }))
         }
         Value::DateTime(time) => {
             let mut zone = time.zone.clone();
@@ -78,9 +83,10 @@ fn copy_entity(entity: &Arc<Copied>) -> Arc<Copied> {
         Copied::Node(node) => {
             Copied::Node(CopiedNode { properties: copy_map(&node.properties), ..node.clone() })
         }
-        Copied::Relationship(one) => {
-            Copied::Relationship(CopiedRelationship { properties: copy_map(&one.properties), ..one.clone() })
-        }
+        Copied::Relationship(relationship) => Copied::Relationship(CopiedRelationship {
+            properties: copy_map(&relationship.properties),
+            ..relationship.clone()
+        }),
         Copied::Path(parts) => Copied::Path(parts.iter().map(copy_entity).collect()),
     })
 }

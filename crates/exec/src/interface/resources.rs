@@ -212,7 +212,7 @@ impl Reservation {
     /// # Errors
     /// Not enough memory is available.
     pub fn new(memory: Arc<dyn SharedMemory>, bytes: usize) -> Result<Self, ExecError> {
-        if memory.take(bytes) { Ok(Self { memory, bytes, is_held: true }) } else { Err(memory.refusal()) }
+        if memory.take(bytes) { Ok(Self { memory, bytes, is_held: true }) } else { Err(memory.rejection()) }
     }
 }
 
@@ -250,6 +250,6 @@ pub trait SharedMemory: Send + Sync {
     /// memory, because other entities or older views may share the old value, and pages of indexes split.
     fn may_overwrite(&self, graph: &Graph) -> bool;
     /// Counts a failed reservation and returns the error for it.
-    fn refusal(&self) -> ExecError;
+    fn rejection(&self) -> ExecError;
     fn waiters(&self) -> &MemoryWaiters;
 }

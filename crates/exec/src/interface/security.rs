@@ -64,7 +64,7 @@ impl SecurityContext {
     pub fn sees<'a>(&self, view: &'a View) -> Cow<'a, View> {
         match &self.rights {
             // Avoid cloning the view, because its reference count would be contended.
-            Some(rights) if !rights.show_all_of(view) => Cow::Owned(view.seen_by(rights)),
+            Some(rights) if !rights.show_all_of(view) => Cow::Owned(view.restricted_to(rights)),
             _ => Cow::Borrowed(view),
         }
     }
@@ -155,7 +155,12 @@ impl SecurityContext {
 
     /// Like [`Self::demand`], but either privilege suffices unless one of them is denied.
     pub fn demand_either(&self, both: [&Requirement; 2]) -> Result<(), ExecError> {
-        let denied = both.into_iter().find(|one| self.rights.as_ref().is_some_and(|rights| rights.deny(one)));
-        denied.map_or_else(|| self.demand(both[0]).or_else(|_| self.demand(both[1])), |one| self.demand(one))
+        let denied = both
+            .into_iter()
+            .find(|required| self.rights.as_ref().is_some_and(|rights| rights.deny(required)));
+        denied.map_or_else(
+            || self.demand(both[0]).or_else(|_| self.demand(both[1])),
+            |required| self.demand(required),
+        )
     }
 }

@@ -32,7 +32,7 @@ type PlanKey = (Arc<str>, Vec<(Arc<str>, &'static str)>);
 #[derive(Default)]
 pub struct CompletedWaits {
     /// Total sleep requested by the current run.
-    asked_ms: AtomicU64,
+    requested_ms: AtomicU64,
     /// The time that the statement has slept in all its runs.
     slept_ms: AtomicU64,
     pub(crate) downloads: Downloads,
@@ -47,20 +47,20 @@ impl CompletedWaits {
 
     /// Starts a run, resetting the requested sleep.
     pub fn begin_run(&self) {
-        self.asked_ms.store(0, Ordering::Relaxed);
+        self.requested_ms.store(0, Ordering::Relaxed);
     }
 
     /// Returns the time that the last run still has to sleep, or None if it ended for another reason.
     pub fn sleep_left(&self) -> Option<Duration> {
         let left =
-            self.asked_ms.load(Ordering::Relaxed).saturating_sub(self.slept_ms.load(Ordering::Relaxed));
+            self.requested_ms.load(Ordering::Relaxed).saturating_sub(self.slept_ms.load(Ordering::Relaxed));
         (left > 0).then(|| Duration::from_millis(left))
     }
 
     /// Returns the sleep of earlier runs that this run will skip. Its clocks are behind by as much until then.
     pub fn sleep_credit_ns(&self) -> i128 {
         let credit_ms =
-            self.slept_ms.load(Ordering::Relaxed).saturating_sub(self.asked_ms.load(Ordering::Relaxed));
+            self.slept_ms.load(Ordering::Relaxed).saturating_sub(self.requested_ms.load(Ordering::Relaxed));
         i128::from(credit_ms) * 1_000_000
     }
 
@@ -71,7 +71,7 @@ impl CompletedWaits {
 
     /// Sleeps for the part of `time` that earlier runs have not slept already.
     pub(crate) fn sleep(&self, time: Duration, wait_limits: &WaitLimits) -> Result<(), ExecError> {
-        self.asked_ms.fetch_add(time.as_millis() as u64, Ordering::Relaxed);
+        self.requested_ms.fetch_add(time.as_millis() as u64, Ordering::Relaxed);
         let Some(left) = self.sleep_left() else { return Ok(()) };
         wait_limits.wait(left)?;
         self.add_sleep(left);

@@ -43,7 +43,7 @@ impl Aggregation {
         if let Some(count) = self.try_count(row, context)? {
             return Ok(vec![vec![count]]);
         }
-        let mut places = RowGroups::default();
+        let mut positions = RowGroups::default();
         let mut groups: Vec<(Vec<Equivalent>, Vec<Accumulator>)> = Vec::new();
         let (mut key, mut arguments) = (Vec::new(), Vec::new());
         let (mut others, mut number, mut trigger) = (None, 0, SpillTrigger::default());
@@ -57,8 +57,8 @@ impl Aggregation {
             for expression in self.aggregates.iter().flat_map(|aggregate| &aggregate.arguments) {
                 arguments.push(expression.evaluate(row, context)?);
             }
-            let place = match places.get(&key) {
-                Some(place) => *place,
+            let position = match positions.get(&key) {
+                Some(position) => *position,
                 None if others.is_some() || (!self.keys.is_empty() && trigger.should_spill(context)?) => {
                     number += 1;
                     let sorter =
@@ -69,20 +69,20 @@ impl Aggregation {
                 }
                 None => {
                     context.memory.track()?;
-                    places.insert(key.clone(), groups.len());
+                    positions.insert(key.clone(), groups.len());
                     groups.push((key.clone(), self.accumulators()));
                     groups.len() - 1
                 }
             };
-            self.add(&mut groups[place].1, &arguments, context)?;
+            self.add(&mut groups[position].1, &arguments, context)?;
         }
         if groups.is_empty() && self.keys.is_empty() {
             groups.push((Vec::new(), self.accumulators()));
         }
-        drop(places);
+        drop(positions);
         let mut results = Vec::with_capacity(groups.len());
         for (key, accumulators) in groups {
-            results.push(finished(key.into_iter().map(|key| key.0).collect(), accumulators)?);
+            results.push(finish_group(key.into_iter().map(|key| key.0).collect(), accumulators)?);
         }
         self.spilled = others.map(|rows| self.group_sorted(rows, context)).transpose()?;
         Ok(results)
@@ -117,7 +117,7 @@ impl Aggregation {
             }
             first.truncate(width + 1);
             first.rotate_right(1);
-            results.push(finished(first, group)?, context)?;
+            results.push(finish_group(first, group)?, context)?;
         }
         results.finish(context)?;
         Ok(results)
@@ -135,7 +135,7 @@ impl Aggregation {
         context: &mut Context<'_>,
     ) -> Result<Option<Value>, ExecError> {
         let is_lone = self.keys.is_empty()
-            && matches!(&self.aggregates[..], [one] if one.function == AggregateFunction::CountStar && !one.distinct);
+            && matches!(&self.aggregates[..], [only] if only.function == AggregateFunction::CountStar && !only.distinct);
         if !is_lone {
             return Ok(None);
         }
@@ -147,7 +147,7 @@ impl Aggregation {
 }
 
 /// Appends the results of a group to its key.
-fn finished(mut values: Vec<Value>, group: Vec<Accumulator>) -> Result<Vec<Value>, ExecError> {
+fn finish_group(mut values: Vec<Value>, group: Vec<Accumulator>) -> Result<Vec<Value>, ExecError> {
     for accumulator in group {
         values.push(accumulator.finish()?);
     }

@@ -31,7 +31,7 @@ fn failed(message: String) -> ExecError {
     }
 }
 
-fn unreadable(error: std::io::Error) -> ExecError {
+fn parse_error(error: std::io::Error) -> ExecError {
     failed(format!("the file cannot be read: {error}"))
 }
 
@@ -40,7 +40,7 @@ impl Reader {
     /// The file cannot be read.
     pub fn new(mut file: Box<dyn Read + Send>, delimiter: u8) -> Result<Self, ExecError> {
         let mut start = Vec::new();
-        (&mut file).take(BYTE_ORDER_MARK.len() as u64).read_to_end(&mut start).map_err(unreadable)?;
+        (&mut file).take(BYTE_ORDER_MARK.len() as u64).read_to_end(&mut start).map_err(parse_error)?;
         if start == BYTE_ORDER_MARK {
             start.clear();
         }
@@ -53,7 +53,7 @@ impl Reader {
         if let Some(byte) = self.again.take() {
             return Ok(Some(byte));
         }
-        self.bytes.next().transpose().map_err(unreadable)
+        self.bytes.next().transpose().map_err(parse_error)
     }
 
     /// Returns the next record, or None at the end of the file. An empty field without quotes is None.
@@ -200,11 +200,15 @@ mod tests {
             ]
         );
         assert!(read("").is_empty());
-        assert_eq!(read("Ａ"), [(1, fields(&[Some("Ａ")]))], "its first byte is that of a byte order mark");
+        assert_eq!(
+            read("Ａ"),
+            [(1, fields(&[Some("Ａ")]))],
+            "shares its first byte with the byte order mark"
+        );
     }
 
     #[test]
-    fn an_open_quote_is_named_by_its_line() {
+    fn an_unclosed_quote_reports_its_line() {
         let mut reader = Reader::new(Box::new("a\n\"b".as_bytes()), b',').unwrap();
         reader.record().unwrap();
         assert!(reader.record().unwrap_err().message.contains("line 2"));

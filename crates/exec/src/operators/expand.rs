@@ -45,9 +45,9 @@ impl Expand {
         self.at = 0;
         if !self.into {
             // EXISTS and LIMIT often need only the first relationships of a hub. A statement that writes may change the others meanwhile.
-            let most = if context.statement.writes { usize::MAX } else { FIRST_STEPS };
-            self.walk.first_steps_from(from, most, context, &mut self.steps);
-            self.unfinished = (self.steps.len() >= most).then_some(from);
+            let max_count = if context.statement.writes { usize::MAX } else { FIRST_STEPS };
+            self.walk.first_steps_from(from, max_count, context, &mut self.steps);
+            self.unfinished = (self.steps.len() >= max_count).then_some(from);
             return Ok(());
         }
         let Some(to) = node_at(self.to, row)? else { return Ok(()) };
@@ -63,10 +63,10 @@ impl Expand {
             self.steps.extend(
                 entries
                     .iter()
-                    .map(|entry| TraversalStep { relationship: entry.relationship(), neighbour: to }),
+                    .map(|entry| TraversalStep { relationship: entry.relationship(), neighbor: to }),
             );
         });
-        self.walk.note_towards(from, to, context);
+        self.walk.record_read_towards(from, to, context);
     }
 }
 
@@ -87,10 +87,10 @@ impl RowOperator for Expand {
                     continue;
                 }
                 context.depend_on(|| Read::Relationship(step.relationship));
-                context.depend_on(|| Read::Node(step.neighbour));
+                context.depend_on(|| Read::Node(step.neighbor));
                 row[self.relationship] = Value::Relationship(step.relationship);
                 if !self.into {
-                    row[self.to] = Value::Node(step.neighbour);
+                    row[self.to] = Value::Node(step.neighbor);
                 }
                 return Ok(true);
             }
@@ -123,7 +123,7 @@ impl RowOperator for Expand {
             used.clear();
             self.exclude.iter().for_each(|slot| add_relationships(&row[*slot], &mut used));
             used.sort_unstable();
-            self.walk.note(from, self.walk.direction.sides(), context);
+            self.walk.record_read(from, self.walk.direction.sides(), context);
             rows += self.walk.sides(context).count(context.graph(), from, &used);
         }
         Ok(rows)

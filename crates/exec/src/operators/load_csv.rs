@@ -57,7 +57,7 @@ impl LoadCsv {
 
 impl OpenCsv {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Value>, ExecError> {
-        let record = self.reader.record().map_err(|error| over(context).unwrap_or(error));
+        let record = self.reader.record().map_err(|error| interruption(context).unwrap_or(error));
         let Some(fields) = record? else { return Ok(None) };
         let value = |field: Option<String>| field.map_or(Value::Null, Value::from);
         Ok(Some(match &self.names {
@@ -72,7 +72,7 @@ impl OpenCsv {
 }
 
 /// Returns the cancellation or timeout error, if any. It takes precedence over the read error that it caused.
-fn over(context: &Context<'_>) -> Option<ExecError> {
+fn interruption(context: &Context<'_>) -> Option<ExecError> {
     context.check().err()
 }
 
@@ -98,7 +98,7 @@ impl RowOperator for LoadCsv {
             if !self.input.next(row, context)? {
                 return Ok(false);
             }
-            let opened = self.open(row, context).map_err(|error| over(context).unwrap_or(error));
+            let opened = self.open(row, context).map_err(|error| interruption(context).unwrap_or(error));
             self.open = Some(opened?);
         }
     }

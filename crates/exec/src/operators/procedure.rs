@@ -122,7 +122,7 @@ impl RowOperator for ProcedureCall {
             }
             let arguments = self.arguments.iter().map(|argument| argument.evaluate(row, context));
             let arguments = arguments.collect::<Result<Vec<_>, _>>()?;
-            context.note(|| Read::Names);
+            context.record_read(|| Read::Names);
             let may_write = context.statement.writes;
             let mut call = CallContext::new(context, declaration).yielding(&self.columns);
             let cursor = procedure.open(&arguments, &mut call)?;

@@ -160,7 +160,12 @@ pub(super) struct Limit {
 
 impl Limit {
     /// Drains the input and keeps the first `count` rows.
-    fn run_out(&mut self, count: u64, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+    fn run_to_completion(
+        &mut self,
+        count: u64,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<(), ExecError> {
         while self.input.next(row, context)? {
             context.step()?;
             if (self.kept.len() as u64) < count {
@@ -185,7 +190,7 @@ impl RowOperator for Limit {
             None => {
                 let count = row_count(&self.count, "LIMIT", row, context)?;
                 if self.exhaust {
-                    self.run_out(count, row, context)?;
+                    self.run_to_completion(count, row, context)?;
                 }
                 count
             }

@@ -12,7 +12,7 @@ use crate::expression::{Context, Expression, value_bytes};
 use crate::{ExecError, GraphQuery, GraphRows, NamePiece, Parameters};
 
 /// Maximum number of requests in flight. Different graphs execute in parallel.
-const ASKED_MAX: usize = 32;
+const IN_FLIGHT_MAX: usize = 32;
 
 /// A statement for another graph, which may depend on the input row.
 pub(super) struct GraphQueryTemplate {
@@ -27,7 +27,11 @@ pub(super) struct GraphQueryTemplate {
 }
 
 impl GraphQueryTemplate {
-    fn ask(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Box<dyn GraphRows>, ExecError> {
+    fn send_query(
+        &self,
+        row: &mut [Value],
+        context: &mut Context<'_>,
+    ) -> Result<Box<dyn GraphRows>, ExecError> {
         let Value::String(graph) = self.graph.evaluate(row, context)? else {
             let what = "USE needs the name of a graph, or an element id, as a String";
             return Err(ExecError::type_error("InvalidArgumentType", what));
@@ -125,35 +129,35 @@ fn fill(row: &mut [Value], slots: &[usize], values: Vec<Value>) -> Result<(), Ex
 /// An input row and the response to its query.
 struct GraphRequest {
     row: Vec<Value>,
-    answer: GraphResponse,
+    response: GraphResponse,
 }
 
 /// Runs [`crate::plan::RunOnGraph`], pipelining the queries of several input rows.
 pub(super) struct RunOnGraph {
     pub(super) input: Source,
-    pub(super) question: GraphQueryTemplate,
+    pub(super) template: GraphQueryTemplate,
     pub(super) slots: Vec<usize>,
-    asked: VecDeque<GraphRequest>,
-    is_over: bool,
+    requested: VecDeque<GraphRequest>,
+    is_exhausted: bool,
 }
 
 impl RunOnGraph {
-    pub(super) fn new(input: Source, question: GraphQueryTemplate, slots: Vec<usize>) -> Self {
-        Self { input, question, slots, asked: VecDeque::new(), is_over: false }
+    pub(super) fn new(input: Source, template: GraphQueryTemplate, slots: Vec<usize>) -> Self {
+        Self { input, template, slots, requested: VecDeque::new(), is_exhausted: false }
     }
 
     /// Sends the queries for the next input rows.
-    fn ask(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
+    fn send_query(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         // Writes run one at a time, because each must see the previous ones.
-        let most = if self.question.writes { 1 } else { ASKED_MAX };
-        while self.asked.len() < most && !self.is_over {
+        let max_count = if self.template.writes { 1 } else { IN_FLIGHT_MAX };
+        while self.requested.len() < max_count && !self.is_exhausted {
             context.step()?;
-            self.is_over = !self.input.next(row, context)?;
-            if !self.is_over {
-                let rows = self.question.ask(row, context)?;
+            self.is_exhausted = !self.input.next(row, context)?;
+            if !self.is_exhausted {
+                let rows = self.template.send_query(row, context)?;
                 context.memory.track()?;
-                let answer = GraphResponse { rows, ready: Vec::new().into_iter() };
-                self.asked.push_back(GraphRequest { row: row.to_vec(), answer });
+                let response = GraphResponse { rows, ready: Vec::new().into_iter() };
+                self.requested.push_back(GraphRequest { row: row.to_vec(), response });
             }
         }
         Ok(())
@@ -163,24 +167,24 @@ impl RunOnGraph {
 impl RowOperator for RunOnGraph {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        self.asked.clear();
-        self.is_over = false;
+        self.requested.clear();
+        self.is_exhausted = false;
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         loop {
-            self.ask(row, context)?;
-            let Some(asked) = self.asked.front_mut() else { return Ok(false) };
-            let found = asked.answer.next(context)?;
+            self.send_query(row, context)?;
+            let Some(requested) = self.requested.front_mut() else { return Ok(false) };
+            let found = requested.response.next(context)?;
             if let Some(values) = found {
                 if !self.slots.is_empty() {
-                    row.clone_from_slice(&asked.row);
+                    row.clone_from_slice(&requested.row);
                     fill(row, &self.slots, values)?;
                     return Ok(true);
                 }
                 continue;
             }
-            if let Some(done) = self.asked.pop_front()
+            if let Some(done) = self.requested.pop_front()
                 && self.slots.is_empty()
             {
                 row.clone_from_slice(&done.row);
@@ -194,9 +198,9 @@ impl RowOperator for RunOnGraph {
 /// several such operators run concurrently.
 pub(super) struct RunOnGraphOnce {
     pub(super) input: Source,
-    pub(super) question: GraphQueryTemplate,
+    pub(super) template: GraphQueryTemplate,
     pub(super) slots: Vec<usize>,
-    answer: Option<GraphResponse>,
+    response: Option<GraphResponse>,
     /// The rows received so far.
     known: Vec<Vec<Value>>,
     /// The next row to return for the current input row. None before there is one.
@@ -204,15 +208,15 @@ pub(super) struct RunOnGraphOnce {
 }
 
 impl RunOnGraphOnce {
-    pub(super) fn new(input: Source, question: GraphQueryTemplate, slots: Vec<usize>) -> Self {
-        Self { input, question, slots, answer: None, known: Vec::new(), at: None }
+    pub(super) fn new(input: Source, template: GraphQueryTemplate, slots: Vec<usize>) -> Self {
+        Self { input, template, slots, response: None, known: Vec::new(), at: None }
     }
 
     /// Returns a result row, or None past the end.
     fn row(&mut self, at: usize, context: &mut Context<'_>) -> Result<Option<Vec<Value>>, ExecError> {
         if at == self.known.len()
-            && let Some(answer) = &mut self.answer
-            && let Some(values) = answer.next(context)?
+            && let Some(response) = &mut self.response
+            && let Some(values) = response.next(context)?
         {
             context.memory.track()?;
             self.known.push(values);
@@ -229,9 +233,9 @@ impl RowOperator for RunOnGraphOnce {
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
-        if self.answer.is_none() {
-            let rows = self.question.ask(row, context)?;
-            self.answer = Some(GraphResponse { rows, ready: Vec::new().into_iter() });
+        if self.response.is_none() {
+            let rows = self.template.send_query(row, context)?;
+            self.response = Some(GraphResponse { rows, ready: Vec::new().into_iter() });
         }
         loop {
             context.step()?;
@@ -257,7 +261,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn literals_come_back_into_the_text() {
+    fn extracted_literals_are_reinserted() {
         let text = |text: &str| NamePiece::Text(text.into());
         let pieces = [text("RETURN "), NamePiece::Literal(1), text(" + "), NamePiece::Literal(0)];
         let literals = vec![Value::Float(1e300), Value::from(r"it's a \ ")];

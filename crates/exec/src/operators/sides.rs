@@ -39,9 +39,9 @@ pub(crate) struct Sides {
 
 /// Returns the range of entries for this neighbor.
 #[inline]
-fn leading_to(entries: &[Adjacent], neighbour: NodeId) -> std::ops::Range<usize> {
-    let begin = entries.partition_point(|entry| entry.neighbour() < neighbour);
-    begin..begin + entries[begin..].iter().take_while(|entry| entry.neighbour() == neighbour).count()
+fn leading_to(entries: &[Adjacent], neighbor: NodeId) -> std::ops::Range<usize> {
+    let begin = entries.partition_point(|entry| entry.neighbor() < neighbor);
+    begin..begin + entries[begin..].iter().take_while(|entry| entry.neighbor() == neighbor).count()
 }
 
 impl Sides {

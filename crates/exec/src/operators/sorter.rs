@@ -16,7 +16,7 @@ use crate::interruptible::sort_interruptibly;
 use crate::{ExecError, SpillFile};
 
 /// With a limit, the buffer is truncated when it reaches twice the limit or this size, whichever is larger.
-const CUT_AT_LEAST: usize = 64;
+const TRUNCATE_LEN_MIN: usize = 64;
 /// Runs are written and read in blocks of at most about this size.
 const BLOCK_BYTES_MAX: usize = 64 << 10;
 
@@ -70,8 +70,8 @@ impl Sorter {
     pub(super) fn push(&mut self, record: SortRecord, context: &mut Context<'_>) -> Result<(), ExecError> {
         self.records.push(record);
         context.memory.track()?;
-        if self.records.len() >= self.limit.saturating_mul(2).max(CUT_AT_LEAST) {
-            self.cut(context)?;
+        if self.records.len() >= self.limit.saturating_mul(2).max(TRUNCATE_LEN_MIN) {
+            self.sort_and_truncate(context)?;
         }
         // Records that cannot be written stay in memory as long as they fit.
         if self.trigger.should_spill(context)?
@@ -83,14 +83,14 @@ impl Sorter {
     }
 
     /// Sorts the records in memory, and drops those beyond the limit.
-    fn cut(&mut self, context: &Context<'_>) -> Result<(), ExecError> {
+    fn sort_and_truncate(&mut self, context: &Context<'_>) -> Result<(), ExecError> {
         sort_interruptibly(&mut self.records, context, |a, b| compare(&self.descending, a, b))?;
         self.records.truncate(self.limit);
         Ok(())
     }
 
     fn write_run(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
-        self.cut(context)?;
+        self.sort_and_truncate(context)?;
         let file = match &mut self.file {
             Some(file) => file,
             none => none.insert(spill::create_file(context)?),
@@ -117,7 +117,7 @@ impl Sorter {
     /// Ends the input. After this, `pop` returns the records in order.
     pub(super) fn finish(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
         if self.runs.is_empty() {
-            self.cut(context)?;
+            self.sort_and_truncate(context)?;
             self.records.reverse();
             return Ok(());
         }

@@ -27,9 +27,9 @@ impl SpillTrigger {
     /// Returns whether memory usage is high and these rows account for a significant part of it. The
     /// threshold is a third of the limit, because vectors and hash tables double when they grow.
     pub(super) fn is_full(&mut self, context: &Context<'_>) -> bool {
-        let (used, most) = (context.memory.used_bytes(), context.limits.memory_bytes_max);
+        let (used, max_count) = (context.memory.used_bytes(), context.limits.memory_bytes_max);
         let least = *self.least_bytes.insert(self.least_bytes.unwrap_or(used).min(used));
-        used > most / 3 && used - least > most / 16
+        used > max_count / 3 && used - least > max_count / 16
     }
 
     pub(super) fn should_spill(&mut self, context: &Context<'_>) -> Result<bool, ExecError> {
@@ -123,12 +123,12 @@ impl RecordCodec {
 
     /// Decodes the next record of a block and advances past it.
     pub(super) fn decode(&self, record: &mut [Value], block: &mut &[u8]) -> Result<(), ExecError> {
-        let damaged = || ExecError::internal("a temporary file is corrupt".to_owned());
+        let corrupt = || ExecError::internal("a temporary file is corrupt".to_owned());
         for value in record {
-            *value = if *block.split_off_first().ok_or_else(damaged)? == SHARED {
-                let (number, rest) = block.split_first_chunk().ok_or_else(damaged)?;
+            *value = if *block.split_off_first().ok_or_else(corrupt)? == SHARED {
+                let (number, rest) = block.split_first_chunk().ok_or_else(corrupt)?;
                 *block = rest;
-                self.shared.get(usize::from_ne_bytes(*number)).ok_or_else(damaged)?.clone()
+                self.shared.get(usize::from_ne_bytes(*number)).ok_or_else(corrupt)?.clone()
             } else {
                 decode_value(block).map_err(|error| ExecError::internal(error.to_string()))?
             };

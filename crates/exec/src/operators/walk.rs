@@ -24,12 +24,12 @@ impl Types {
     }
 
     /// Records in the read set that the result depends on which relationships of these types exist.
-    pub(super) fn note_all(&self, context: &mut Context<'_>) {
+    pub(super) fn record_type_read(&self, context: &mut Context<'_>) {
         match &self.names {
-            None => context.note(|| Read::RelationshipType(None)),
+            None => context.record_read(|| Read::RelationshipType(None)),
             Some(names) => {
                 for name in names.iter() {
-                    context.note(|| Read::RelationshipType(Some(Arc::clone(name))));
+                    context.record_read(|| Read::RelationshipType(Some(Arc::clone(name))));
                 }
             }
         }
@@ -47,7 +47,7 @@ impl Types {
 #[derive(Clone, Copy)]
 pub(super) struct TraversalStep {
     pub(super) relationship: RelationshipId,
-    pub(super) neighbour: NodeId,
+    pub(super) neighbor: NodeId,
 }
 
 /// Which relationships of a node to follow: their types and direction.
@@ -69,17 +69,18 @@ impl Walk {
 
     /// Records that the relationships of a node are read on these sides.
     #[inline]
-    pub(super) fn note(&self, node: NodeId, sides: &[Direction], context: &mut Context<'_>) {
+    pub(super) fn record_read(&self, node: NodeId, sides: &[Direction], context: &mut Context<'_>) {
         for &direction in sides {
-            context.note(|| Read::Adjacency(Side { node, direction, types: self.types.names.clone() }));
+            context
+                .record_read(|| Read::Adjacency(Side { node, direction, types: self.types.names.clone() }));
         }
     }
 
     /// Records that the relationships between two nodes are read.
-    pub(super) fn note_towards(&self, node: NodeId, neighbour: NodeId, context: &mut Context<'_>) {
+    pub(super) fn record_read_towards(&self, node: NodeId, neighbor: NodeId, context: &mut Context<'_>) {
         for &direction in self.direction.sides() {
-            context.note(|| {
-                Read::AdjacencyTowards(Side { node, direction, types: self.types.names.clone() }, neighbour)
+            context.record_read(|| {
+                Read::AdjacencyTowards(Side { node, direction, types: self.types.names.clone() }, neighbor)
             });
         }
     }
@@ -90,22 +91,22 @@ impl Walk {
         self.first_steps_from(from, usize::MAX, context, steps);
     }
 
-    /// Like `steps_from`, but stops when `steps` has `most` elements.
+    /// Like `steps_from`, but stops when `steps` has `max_count` elements.
     #[inline]
     pub(super) fn first_steps_from(
         &self,
         from: NodeId,
-        most: usize,
+        max_count: usize,
         context: &mut Context<'_>,
         steps: &mut Vec<TraversalStep>,
     ) {
-        self.note(from, self.direction.sides(), context);
+        self.record_read(from, self.direction.sides(), context);
         self.sides(context).for_each_while(context.graph(), from, |entries| {
-            steps.extend(entries.iter().take(most - steps.len()).map(|entry| TraversalStep {
+            steps.extend(entries.iter().take(max_count - steps.len()).map(|entry| TraversalStep {
                 relationship: entry.relationship(),
-                neighbour: entry.neighbour(),
+                neighbor: entry.neighbor(),
             }));
-            steps.len() < most
+            steps.len() < max_count
         });
     }
 }
@@ -161,7 +162,7 @@ impl Hop {
         context: &mut Context<'_>,
     ) -> Result<bool, ExecError> {
         let Some(hop) = hop else { return Ok(true) };
-        context.note(|| Read::Relationship(relationship));
+        context.record_read(|| Read::Relationship(relationship));
         row[hop.slot] = Value::Relationship(relationship);
         hop.predicate.holds(row, context)
     }
@@ -178,9 +179,9 @@ pub(super) fn write_relationship(
 ) -> bool {
     let Some(ends) = context.graph().relationship(id) else { return false };
     let (first, second) = if reversed { (ends.end, ends.start) } else { (ends.start, ends.end) };
-    context.note(|| Read::Relationship(id));
-    context.note(|| Read::Node(first));
-    context.note(|| Read::Node(second));
+    context.record_read(|| Read::Relationship(id));
+    context.record_read(|| Read::Node(first));
+    context.record_read(|| Read::Node(second));
     row[relationship] = Value::Relationship(id);
     row[start] = Value::Node(first);
     row[end] = Value::Node(second);

@@ -10,7 +10,7 @@ use super::{Operator, Plan, ProduceResults};
 /// The measurements that a profile adds to an operator: `arguments` go into the map
 /// `args`, `entries` go beside it.
 #[derive(Default)]
-pub struct More {
+pub struct ProfileFields {
     pub entries: Vec<(Arc<str>, Value)>,
     pub arguments: Vec<(Arc<str>, Value)>,
 }
@@ -23,31 +23,31 @@ pub(crate) fn runtime_name(has_columns: bool) -> &'static str {
 impl Plan {
     /// Returns the plan as Bolt's `plan` shows it.
     pub fn describe(&self) -> Value {
-        self.describe_with(&mut |_| More::default())
+        self.describe_with(&mut |_| ProfileFields::default())
     }
 
     /// Like `describe`, with the additional entries that `more` returns for each operator.
     ///
     /// Operators are numbered in pre-order: the root is 0, and each operator is followed by its
     /// [`Operator::children`], each with everything below it.
-    pub fn describe_with(&self, more: &mut dyn FnMut(usize) -> More) -> Value {
+    pub fn describe_with(&self, more: &mut dyn FnMut(usize) -> ProfileFields) -> Value {
         let mut number = 0;
         let ProduceResults { info, input, .. } = self.root();
-        let mut more_of_root = more(number);
+        let mut root_fields = more(number);
         for (key, value) in
             [("planner", "COST"), ("runtime", runtime_name(self.chunks.is_some())), ("version", "5")]
         {
             // A profile knows which runtime was really used, so its entries win.
-            more_of_root.arguments.insert(0, (Arc::from(key), Value::from(value)));
+            root_fields.arguments.insert(0, (Arc::from(key), Value::from(value)));
         }
-        let mut map = entry("ProduceResults", info, more_of_root);
+        let mut map = entry("ProduceResults", info, root_fields);
         number += 1;
         map.insert(Arc::from("children"), Value::from(vec![operator(input, &mut number, more)]));
         Value::from(map)
     }
 }
 
-fn operator(this: &Operator, number: &mut usize, more: &mut dyn FnMut(usize) -> More) -> Value {
+fn operator(this: &Operator, number: &mut usize, more: &mut dyn FnMut(usize) -> ProfileFields) -> Value {
     let mut map = entry(this.name(), this.info(), more(*number));
     *number += 1;
     let mut children: Vec<Value> =
@@ -64,7 +64,7 @@ fn operator(this: &Operator, number: &mut usize, more: &mut dyn FnMut(usize) -> 
     Value::from(map)
 }
 
-fn entry(name: &str, info: &super::Info, more: More) -> Map {
+fn entry(name: &str, info: &super::Info, more: ProfileFields) -> Map {
     let mut arguments = Map::from_pairs([
         (Arc::from("Details"), Value::String(info.details.clone())),
         (Arc::from("EstimatedRows"), Value::Float(info.rows)),

@@ -62,7 +62,7 @@ pub enum Expression {
     Or {
         operands: Vec<Expression>,
     },
-    /// A chain such as `a < b <= c`, which is true if each operator holds between its two neighbours. Each
+    /// A chain such as `a < b <= c`, which is true if each operator holds between its two neighbors. Each
     /// operand is evaluated once. There is one more operand than operators.
     Comparison {
         operands: Vec<Expression>,

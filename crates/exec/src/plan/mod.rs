@@ -33,11 +33,11 @@ use samyama_graph::{Action, Requirement};
 use serde::Deserialize;
 
 use crate::limits::{PLAN_BYTES_MAX, PLAN_DEPTH_MAX, SHOWN_OPERATORS_MAX};
-use crate::stack::with_room;
+use crate::stack::ensure_stack;
 use crate::{ExecError, Parameters};
 
 pub use administration::Administration;
-pub use describe::More;
+pub use describe::ProfileFields;
 pub(crate) use describe::runtime_name;
 pub use expression::{
     BinaryOperator, ComparisonOperator, Expression, LabelExpression, QuantifierKind, SubplanKind,
@@ -329,13 +329,13 @@ impl Plan {
     /// Decodes and validates the planner's document.
     pub fn decode(bytes: &[u8]) -> Result<Plan, ExecError> {
         if bytes.len() > PLAN_BYTES_MAX {
-            return Err(refused(format!("{} bytes exceed the limit of {PLAN_BYTES_MAX}", bytes.len())));
+            return Err(invalid_plan(format!("{} bytes exceed the limit of {PLAN_BYTES_MAX}", bytes.len())));
         }
         let version = read::<PlanVersion>(bytes)?.version;
         if version != IR_VERSION {
-            return Err(refused(format!("version {version}; this executor reads version {IR_VERSION}")));
+            return Err(invalid_plan(format!("version {version}; this executor reads version {IR_VERSION}")));
         }
-        with_room(PLAN_DEPTH_MAX.min(bytes.len() / LEVEL_BYTES_MIN), || {
+        ensure_stack(PLAN_DEPTH_MAX.min(bytes.len() / LEVEL_BYTES_MIN), || {
             let mut plan = Self::from_document(read::<Document>(bytes)?, bytes.len())?;
             plan.document_hash = FxBuildHasher.hash_one(bytes);
             Ok(plan)
@@ -343,9 +343,9 @@ impl Plan {
     }
 
     fn from_document(document: Document, document_bytes: usize) -> Result<Plan, ExecError> {
-        validate::document(&document).map_err(refused)?;
+        validate::document(&document).map_err(invalid_plan)?;
         let Operator::ProduceResults(root) = document.root else {
-            return Err(refused("the root is not ProduceResults".to_owned()));
+            return Err(invalid_plan("the root is not ProduceResults".to_owned()));
         };
         if document.mode != PlanMode::Run && root.input.height() > SHOWN_OPERATORS_MAX {
             return Err(ExecError::memory_limit(format!(
@@ -396,7 +396,7 @@ impl Plan {
         let outer = Arc::new(Self::from_document(outer, document_bytes)?);
         let inner = inner.map(|inner| Self::from_document(inner, document_bytes)).transpose()?.map(Arc::new);
         if inner.as_ref().is_some_and(|inner| inner.columns.len() < outer.columns.len()) {
-            return Err(refused("the inner batch plan returns too few columns".to_owned()));
+            return Err(invalid_plan("the inner batch plan returns too few columns".to_owned()));
         }
         Ok(Batched { outer, inner, rows, on_error, retry_seconds, status })
     }
@@ -455,7 +455,7 @@ impl Plan {
 
     /// Runs `work` with enough stack to recurse through this plan, for example to profile and drop its execution.
     pub fn with_stack<T>(&self, work: impl FnOnce() -> T) -> T {
-        with_room(self.levels, work)
+        ensure_stack(self.levels, work)
     }
 
     pub(crate) fn levels(&self) -> usize {
@@ -503,7 +503,7 @@ impl Drop for Plan {
     fn drop(&mut self) {
         let nothing = Operator::Argument(Box::new(Argument { info: Info::default() }));
         let input = std::mem::replace(&mut self.root.input, nothing);
-        with_room(self.levels, || drop(input));
+        ensure_stack(self.levels, || drop(input));
     }
 }
 
@@ -514,10 +514,10 @@ fn read<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, ExecError> {
         rmp_serde::decode::Error::DepthLimitExceeded => ExecError::too_deep(format!(
             "The query nests more than {PLAN_DEPTH_MAX} levels deep. Split it into several clauses or queries."
         )),
-        error => refused(error.to_string()),
+        error => invalid_plan(error.to_string()),
     })
 }
 
-fn refused(reason: String) -> ExecError {
+fn invalid_plan(reason: String) -> ExecError {
     ExecError::internal(format!("invalid plan: {reason}"))
 }

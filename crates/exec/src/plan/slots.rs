@@ -61,7 +61,7 @@ impl Expression {
             Expression::Slot { slot } | Expression::Once { slot, .. } => SlotSet::of([slot]),
             Expression::PathBuild { slots } => SlotSet::of(slots),
             Expression::Subplan { input, slot, .. } => {
-                input.over_tree(Operator::slots_used) | SlotSet::of(slot)
+                input.subtree_slots(Operator::slots_used) | SlotSet::of(slot)
             }
             _ => SlotSet::NONE,
         };
@@ -145,12 +145,12 @@ impl Operator {
     }
 
     /// Returns the union of `slots` over this subtree.
-    pub(crate) fn over_tree(&self, slots: fn(&Operator) -> SlotSet) -> SlotSet {
-        self.children().into_iter().fold(slots(self), |set, child| set | child.over_tree(slots))
+    pub(crate) fn subtree_slots(&self, slots: fn(&Operator) -> SlotSet) -> SlotSet {
+        self.children().into_iter().fold(slots(self), |set, child| set | child.subtree_slots(slots))
     }
 
-    /// Like `over_tree`, but excludes the input subtree.
-    pub(crate) fn above_input(&self, slots: fn(&Operator) -> SlotSet) -> SlotSet {
-        self.children().into_iter().skip(1).fold(slots(self), |set, child| set | child.over_tree(slots))
+    /// Like `subtree_slots`, but excludes the input subtree.
+    pub(crate) fn slots_above_input(&self, slots: fn(&Operator) -> SlotSet) -> SlotSet {
+        self.children().into_iter().skip(1).fold(slots(self), |set, child| set | child.subtree_slots(slots))
     }
 }

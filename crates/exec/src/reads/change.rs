@@ -49,12 +49,11 @@ impl GraphChange {
 
     /// Yields the net changes between two versions, without their effects. That is slower than [`GraphChange::of`].
     pub fn between<'g>(before: &'g Graph, after: &'g Graph) -> impl Iterator<Item = GraphChange> {
-        let indexes = |one: &'g Graph, other: &'g Graph| {
-            one.indexes().filter(move |index| other.index_named(&index.name) != Some(index))
+        let indexes = |a: &'g Graph, b: &'g Graph| {
+            a.indexes().filter(move |index| b.index_named(&index.name) != Some(index))
         };
-        let constraints = |one: &'g Graph, other: &'g Graph| {
-            one.constraints()
-                .filter(move |constraint| other.constraint_named(&constraint.name) != Some(constraint))
+        let constraints = |a: &'g Graph, b: &'g Graph| {
+            a.constraints().filter(move |constraint| b.constraint_named(&constraint.name) != Some(constraint))
         };
         let dropped = indexes(before, after).map(|index| &index.name);
         let dropped = dropped.chain(constraints(before, after).map(|constraint| &constraint.name));

@@ -110,7 +110,7 @@ impl Footprint {
             ordered.take(SUMMARIZED_INDEXES_MAX).map(|index| IndexKeys::new(index, after)).collect()
         };
         footprint.classify(changes, after);
-        for of_entity in changes.chunk_by(|one, next| one.entity() == next.entity()) {
+        for of_entity in changes.chunk_by(|change, next| change.entity() == next.entity()) {
             let Some(entity) = of_entity[0].entity() else { continue };
             footprint.entities.insert(entity.number(), entries_max);
             has_nodes |= matches!(entity, Entity::Node(_));

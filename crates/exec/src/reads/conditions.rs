@@ -157,7 +157,7 @@ pub(crate) fn lookups_of<V>(
 }
 
 /// Returns whether the values of an index's keys are in the range under Cypher's comparisons.
-pub(crate) fn fulfils(values: &[Value], range: &IndexRange) -> bool {
+pub(crate) fn satisfies(values: &[Value], range: &IndexRange) -> bool {
     !values.iter().any(Value::is_null)
         && range.equal.iter().zip(values).all(|(wanted, value)| equals(wanted, value) == Some(true))
         && values.get(range.equal.len()).is_none_or(|value| is_within_bounds(value, range))

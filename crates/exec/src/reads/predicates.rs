@@ -109,7 +109,7 @@ impl PredicateGroup {
     }
 }
 
-fn has_same_bounds(one: &IndexRange, other: &IndexRange) -> bool {
+fn has_same_bounds(left: &IndexRange, right: &IndexRange) -> bool {
     let is_same = |bounds: (&Bound, &Bound)| match bounds {
         (Bound::Unbounded, Bound::Unbounded) => true,
         (Bound::Included(a), Bound::Included(b)) | (Bound::Excluded(a), Bound::Excluded(b)) => {
@@ -117,7 +117,9 @@ fn has_same_bounds(one: &IndexRange, other: &IndexRange) -> bool {
         }
         _ => false,
     };
-    one.prefix == other.prefix && is_same((&one.lower, &other.lower)) && is_same((&one.upper, &other.upper))
+    left.prefix == right.prefix
+        && is_same((&left.lower, &right.lower))
+        && is_same((&left.upper, &right.upper))
 }
 
 fn bounds_bytes(range: &IndexRange) -> usize {

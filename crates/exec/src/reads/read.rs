@@ -67,7 +67,7 @@ pub enum Read {
     ForUpdate(Entity),
     /// Which relationships a node has.
     Adjacency(Side),
-    /// Which of those lead to one neighbour.
+    /// Which of those lead to one neighbor.
     AdjacencyTowards(Side, NodeId),
     /// Which nodes exist.
     AllNodes,

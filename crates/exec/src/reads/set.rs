@@ -121,9 +121,9 @@ impl Reads {
             Read::Adjacency(Side { node, direction, types }) => {
                 self.sides.insert(types.as_deref(), side_number(*node, *direction), max);
             }
-            Read::AdjacencyTowards(Side { node, direction, types }, neighbour) => {
+            Read::AdjacencyTowards(Side { node, direction, types }, neighbor) => {
                 let ends =
-                    if *direction == Direction::Outgoing { (node, neighbour) } else { (neighbour, node) };
+                    if *direction == Direction::Outgoing { (node, neighbor) } else { (neighbor, node) };
                 self.pairs.insert(types.as_deref(), hash_of(ends), max);
             }
             Read::AllNodes => select(Domain::Nodes(None), &Lookup::default()),

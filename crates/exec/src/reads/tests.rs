@@ -21,21 +21,21 @@ fn ids() -> impl Strategy<Value = Vec<u64>> {
 
 proptest! {
     #[test]
-    fn a_bitmap_is_exact_within_its_limit(one in ids(), other in ids()) {
-        let (set, listed) = (bitmap(&one, 60), BTreeSet::from_iter(&one));
-        prop_assert!(other.iter().all(|id| set.contains(*id) == listed.contains(id)));
-        let common = other.iter().copied().filter(|id| listed.contains(id)).min();
-        prop_assert_eq!(set.first_common(&bitmap(&other, 60)), common);
+    fn a_bitmap_is_exact_within_its_limit(left in ids(), right in ids()) {
+        let (set, listed) = (bitmap(&left, 60), BTreeSet::from_iter(&left));
+        prop_assert!(right.iter().all(|id| set.contains(*id) == listed.contains(id)));
+        let common = right.iter().copied().filter(|id| listed.contains(id)).min();
+        prop_assert_eq!(set.first_common(&bitmap(&right, 60)), common);
     }
 
     #[test]
-    fn a_coarse_bitmap_loses_no_id(one in ids(), other in ids(), limits in (1..40_usize, 1..40_usize)) {
-        let (mut set, more) = (bitmap(&one, limits.0), bitmap(&other, limits.1));
-        prop_assert!(set.first_common(&more).is_some() || !one.iter().any(|id| other.contains(id)));
-        let sorted = Vec::from_iter(BTreeSet::from_iter(other.iter().copied()));
-        prop_assert_eq!(set.contains_any(&sorted), other.iter().any(|id| set.contains(*id)));
+    fn a_coarse_bitmap_loses_no_id(left in ids(), right in ids(), limits in (1..40_usize, 1..40_usize)) {
+        let (mut set, more) = (bitmap(&left, limits.0), bitmap(&right, limits.1));
+        prop_assert!(set.first_common(&more).is_some() || !left.iter().any(|id| right.contains(id)));
+        let sorted = Vec::from_iter(BTreeSet::from_iter(right.iter().copied()));
+        prop_assert_eq!(set.contains_any(&sorted), right.iter().any(|id| set.contains(*id)));
         set.extend(&more, limits.0);
-        prop_assert!(one.iter().chain(&other).all(|id| set.contains(*id)));
+        prop_assert!(left.iter().chain(&right).all(|id| set.contains(*id)));
     }
 }
 
@@ -66,7 +66,7 @@ fn a_large_commit_affects_only_the_readers_of_its_keys_and_end_nodes() {
     });
     let mut before = Draft::default();
     for effect in tokens.into_iter().chain([Effect::CreateIndex(index)]).chain(nodes) {
-        before.apply(&effect).expect("it fits");
+        before.apply(&effect).expect("valid effect");
     }
     let rewrite_and_link = |id: u64| {
         let (start, end, type_id) = (NodeId(id), NodeId(id + 1), TypeId(0));
@@ -82,7 +82,7 @@ fn a_large_commit_affects_only_the_readers_of_its_keys_and_end_nodes() {
         ]
     };
     let (effects, mut after) = (Vec::from_iter((1..500).flat_map(rewrite_and_link)), before.clone());
-    effects.iter().for_each(|effect| after.apply(effect).expect("it fits"));
+    effects.iter().for_each(|effect| after.apply(effect).expect("valid effect"));
     let changes = ChangeSet::new(&effects, &before, &after, usize::MAX);
     let affects = |read| changes.may_affect(&ReadSet::from_iter([read]));
     let lookup = |value| {

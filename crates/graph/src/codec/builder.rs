@@ -37,12 +37,12 @@ impl SnapshotBuilder {
         assert!(self.relationships == 0, "all nodes come before the first relationship");
         let id = self.nodes;
         self.nodes += 1;
-        self.note(FactHasher::new(Fact::Node).word(id));
+        self.track_fact(FactHasher::new(Fact::Node).word(id));
         self.records.put_uint(NO_GAP);
         self.records.put_uint(labels.len() as u64);
         for label in labels.iter().map(|label| u64::from(label.0)) {
             self.records.put_uint(label);
-            self.note(FactHasher::new(Fact::Label).word(id).word(label));
+            self.track_fact(FactHasher::new(Fact::Label).word(id).word(label));
         }
         self.end_record(Fact::NodeProperty, id, properties);
     }
@@ -60,7 +60,7 @@ impl SnapshotBuilder {
             self.end_section();
         }
         self.relationships += 1;
-        self.note(FactHasher::new(Fact::Relationship).word(id).word(start.0).word(end.0).word(type_id));
+        self.track_fact(FactHasher::new(Fact::Relationship).word(id).word(start.0).word(end.0).word(type_id));
         self.records.put_uint(NO_GAP);
         for number in [start.0, end.0, type_id] {
             self.records.put_uint(number);
@@ -72,8 +72,8 @@ impl SnapshotBuilder {
     pub fn take_sections(&mut self) -> Vec<u8> {
         self.end_section();
         // The next sections will be about as long.
-        let room = Vec::with_capacity(self.sections.len() + SECTION_BYTES);
-        std::mem::replace(&mut self.sections, room)
+        let buffer = Vec::with_capacity(self.sections.len() + SECTION_BYTES);
+        std::mem::replace(&mut self.sections, buffer)
     }
 
     /// Returns the snapshot preamble and the graph's fingerprint. `tokens` are the labels, the relationship
@@ -112,14 +112,14 @@ impl SnapshotBuilder {
         section_head(END, &[])
     }
 
-    fn note(&mut self, fact: &FactHasher) {
+    fn track_fact(&mut self, fact: &FactHasher) {
         self.fingerprint = self.fingerprint.wrapping_add(fact.finish());
     }
 
     fn end_record(&mut self, fact: Fact, id: u64, properties: &[(KeyId, Value)]) {
         put_properties(&mut self.records, properties);
         for (key, value) in properties {
-            self.note(FactHasher::new(fact).word(id).word(u64::from(key.0)).value(value));
+            self.track_fact(FactHasher::new(fact).word(id).word(u64::from(key.0)).value(value));
         }
         if self.records.len() >= SECTION_BYTES {
             self.end_section();

@@ -4,7 +4,7 @@
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
 use crate::store::pages::Pages;
-use crate::store::slots::{place, rank};
+use crate::store::slots::{locate, rank};
 use crate::{Graph, NodeId};
 
 /// Encodes or decodes ascending ids.
@@ -40,7 +40,7 @@ impl NodePositions {
     }
 
     pub(super) fn of(&self, node: NodeId) -> u64 {
-        let (number, slot) = place(node.0);
+        let (number, slot) = locate(node.0);
         let Some([before, mask]) = self.0.get(number) else {
             panic!("a relationship references missing node {}", node.0)
         };

@@ -15,7 +15,7 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes, to_borsh};
 use super::effect::*;
 use super::id_codec::{IdGaps, LoadedIds, NodePositions};
 use super::loader::{LoadedRecords, Loader};
-use crate::graph::entities::THREADS_FROM;
+use crate::graph::entities::PARALLEL_ENTITIES_MIN;
 use crate::{ApplyError, Graph, IndexDefinition, TokenKind, View};
 
 pub(super) const MAGIC: &[u8; 8] = b"SAMYGRPH";
@@ -162,9 +162,9 @@ pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
     let header = read_header(input)?;
     let mut ids = LoadedIds::default();
     let sections = std::iter::from_fn(move || read_records(input, &mut ids).transpose());
-    let is_large = header.nodes.saturating_add(header.relationships) >= THREADS_FROM;
+    let is_large = header.nodes.saturating_add(header.relationships) >= PARALLEL_ENTITIES_MIN;
     let loader = if is_large { load_on_two_threads(sections) } else { load(sections) }?;
-    header.finish(loader.finish().map_err(refused)?)
+    header.finish(loader.finish().map_err(from_apply_error)?)
 }
 
 /// Verifies all checksums without building the graph.
@@ -181,23 +181,23 @@ fn read_header(input: &mut dyn Read) -> io::Result<Header> {
     let mut start = [0; 10];
     input.read_exact(&mut start)?;
     if &start[..8] != MAGIC {
-        return Err(damaged("bad magic number for a graph snapshot"));
+        return Err(corrupt("bad magic number for a graph snapshot"));
     }
     let version = (&start[8..]).take_u16()?;
     if version != VERSION {
-        return Err(damaged(format!("format version {version}; this program reads {VERSION}")));
+        return Err(corrupt(format!("format version {version}; this program reads {VERSION}")));
     }
     let (kind, header) = read_section(input)?;
     if kind != HEADER {
-        return Err(damaged("the header is missing"));
+        return Err(corrupt("the header is missing"));
     }
-    borsh::from_slice(&header).map_err(|error| damaged(format!("header: {error}")))
+    borsh::from_slice(&header).map_err(|error| corrupt(format!("header: {error}")))
 }
 
 fn load(sections: impl Iterator<Item = io::Result<LoadedRecords>>) -> io::Result<Loader> {
     let mut loader = Loader::default();
     for records in sections {
-        loader.load(records?).map_err(refused)?;
+        loader.load(records?).map_err(from_apply_error)?;
     }
     Ok(loader)
 }
@@ -227,16 +227,16 @@ fn read_records(input: &mut dyn Read, ids: &mut LoadedIds) -> io::Result<Option<
     match read_section(input)? {
         (END, _) => Ok(None),
         (kind, bytes) => {
-            LoadedRecords::decode(kind, &bytes, ids).map(Some).map_err(|error| damaged(error.to_string()))
+            LoadedRecords::decode(kind, &bytes, ids).map(Some).map_err(|error| corrupt(error.to_string()))
         }
     }
 }
 
-fn refused(error: ApplyError) -> io::Error {
-    damaged(error.to_string())
+fn from_apply_error(error: ApplyError) -> io::Error {
+    corrupt(error.to_string())
 }
 
-fn damaged(what: impl Into<String>) -> io::Error {
+fn corrupt(what: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("the graph snapshot is corrupt: {}", what.into()))
 }
 
@@ -246,15 +246,15 @@ fn read_section(input: &mut dyn Read) -> io::Result<(u8, Vec<u8>)> {
     let mut head = &head[..];
     let (kind, len, crc) = (head.take_u8()?, head.take_u32()? as usize, head.take_u32()?);
     if len > SECTION_BYTES_MAX {
-        return Err(damaged(format!("invalid section length: {len} bytes")));
+        return Err(corrupt(format!("invalid section length: {len} bytes")));
     }
     let mut bytes = Vec::new();
     input.take(len as u64).read_to_end(&mut bytes)?;
     if bytes.len() != len {
-        return Err(damaged("it is truncated"));
+        return Err(corrupt("it is truncated"));
     }
     if section_crc(kind, &bytes) != crc {
-        return Err(damaged(format!("a section of kind {kind} has the wrong checksum")));
+        return Err(corrupt(format!("a section of kind {kind} has the wrong checksum")));
     }
     Ok((kind, bytes))
 }
@@ -274,13 +274,13 @@ pub(super) struct Header {
 impl Header {
     fn finish(self, mut graph: Graph) -> io::Result<View> {
         if (graph.node_count(), graph.relationship_count()) != (self.nodes, self.relationships) {
-            return Err(damaged("its node or relationship count does not match its header"));
+            return Err(corrupt("its node or relationship count does not match its header"));
         }
         if graph.fingerprint != self.fingerprint {
-            return Err(damaged("its fingerprint does not match its header"));
+            return Err(corrupt("its fingerprint does not match its header"));
         }
         if self.next_node < graph.next_node || self.next_relationship < graph.next_relationship {
-            return Err(damaged("its next free ids are in use"));
+            return Err(corrupt("its next free ids are in use"));
         }
         graph.transaction_number = self.transaction_number;
         graph.schema_epoch = self.schema_epoch;

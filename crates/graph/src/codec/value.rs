@@ -46,12 +46,12 @@ pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
         }),
         Value::Node(id) => tagged(out, 9, |out| out.put_uint(id.0)),
         Value::Relationship(id) => tagged(out, 10, |out| out.put_uint(id.0)),
-        Value::VirtualRelationship(one) => tagged(out, 19, |out| {
-            out.put_int(one.id);
-            out.put_uint(one.start.0);
-            out.put_uint(one.end.0);
-            out.put_text(&one.type_name);
-            encode_value(&Value::Map(Arc::clone(&one.properties)), out);
+        Value::VirtualRelationship(relationship) => tagged(out, 19, |out| {
+            out.put_int(relationship.id);
+            out.put_uint(relationship.start.0);
+            out.put_uint(relationship.end.0);
+            out.put_text(&relationship.type_name);
+            encode_value(&Value::Map(Arc::clone(&relationship.properties)), out);
         }),
         Value::Path(path) => tagged(out, 11, |out| encode_path(path, out)),
         // Only statements on composite databases have copies. These have no log, and copies cannot be stored.
@@ -200,7 +200,8 @@ fn decode_vector(bytes: &mut &[u8]) -> Result<TypedVector, FormatError> {
     let Some(coordinate_type) = CoordinateType::ALL.get(usize::from(number)) else {
         return malformed(format!("unknown coordinate type {number}"));
     };
-    TypedVector::from_bytes(*coordinate_type, bytes.take_bytes()?).or_else(|why| malformed(why.to_string()))
+    TypedVector::from_bytes(*coordinate_type, bytes.take_bytes()?)
+        .or_else(|reason| malformed(reason.to_string()))
 }
 
 fn decode_virtual(bytes: &mut &[u8], depth: usize) -> Result<VirtualRelationship, FormatError> {

@@ -146,7 +146,7 @@ impl Analyzer {
             }
             _ if text.is_ascii() => text.to_ascii_lowercase(),
             Method::Letters | Method::Standard => lower(text),
-            Method::Bigrams => lower(&usual_width(text)),
+            Method::Bigrams => lower(&normalize_width(text)),
             Method::Folding => fold(&lower(text)),
             Method::Stemming(_) => text.replace('İ', "i").to_lowercase().replace('’', "'").nfc().collect(),
         }
@@ -167,7 +167,7 @@ impl Analyzer {
             Method::Letters => text
                 .split(|character: char| !character.is_alphabetic())
                 .for_each(|run| tokenizer::cut(run, token)),
-            Method::Bigrams => tokenizer::bigrams(&usual_width(text), token),
+            Method::Bigrams => tokenizer::bigrams(&normalize_width(text), token),
             Method::Standard | Method::Folding | Method::Stemming(_) => tokenizer::standard(text, token),
         }
         position
@@ -224,7 +224,7 @@ fn fold(text: &str) -> String {
 }
 
 /// Normalizes full-width Latin and half-width Katakana.
-fn usual_width(text: &str) -> String {
+fn normalize_width(text: &str) -> String {
     let mut result = String::with_capacity(text.len());
     for character in text.chars() {
         if matches!(character, '\u{FF01}'..='\u{FF9F}') {
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_are_cut_into_words() {
+    fn text_is_tokenized() {
         assert_eq!(
             words(DEFAULT_ANALYZER, "The brown-Fox's 2nd report.pdf, İzmir"),
             ["the", "brown", "fox's", "2nd", "report.pdf", "izmir"]
@@ -260,8 +260,8 @@ mod tests {
     }
 
     #[test]
-    fn two_forms_of_a_word_become_the_same_word() {
-        for (name, one, other) in [
+    fn inflected_forms_share_a_stem() {
+        for (name, left, right) in [
             ("arabic", "في الكتاب", "كتاب"),
             ("brazilian", "os livros", "livro"),
             ("danish", "og hestene", "hest"),
@@ -284,8 +284,8 @@ mod tests {
             ("standard-folding", "the Größe", "grosse"),
             ("stop", "the 4th", "TH"),
         ] {
-            assert_eq!(words(name, one), words(name, other), "{name}");
-            assert_eq!(words(name, one).len(), 1, "{name}");
+            assert_eq!(words(name, left), words(name, right), "{name}");
+            assert_eq!(words(name, left).len(), 1, "{name}");
         }
     }
 

@@ -186,7 +186,7 @@ mod tests {
     use crate::fulltext::length_of_norm;
 
     #[test]
-    fn changes_in_any_order_give_the_index_of_a_build() {
+    fn incremental_updates_match_a_bulk_build() {
         let (analyzer, mut model) = (Analyzer::named_or_default("whitespace"), BTreeMap::new());
         let mut index = InvertedIndex::build(analyzer, std::iter::empty());
         for round in 0..3_000_u64 {

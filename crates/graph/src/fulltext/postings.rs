@@ -197,8 +197,8 @@ impl<'a> Posting<'a> {
 
 impl BlockWriter {
     pub(crate) fn accepts(&self, id: u64) -> bool {
-        let has_room = self.records.len() < POSTINGS_MAX && self.positions.len() < POSITION_BYTES_MAX;
-        self.records.is_empty() || (has_room && id >> 32 == u64::from(self.id_high))
+        let has_capacity = self.records.len() < POSTINGS_MAX && self.positions.len() < POSITION_BYTES_MAX;
+        self.records.is_empty() || (has_capacity && id >> 32 == u64::from(self.id_high))
     }
 
     /// Returns whether a block has to be split for one more posting.

@@ -9,7 +9,7 @@ use unicode_segmentation::UnicodeSegmentation;
 const TOKEN_CHARACTERS_MAX: usize = 255;
 
 /// A segment is a token if it contains a letter, digit or emoji.
-static OF_TOKEN: LazyLock<Regex> = LazyLock::new(|| {
+static TOKEN_CHARACTER: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"[\p{L}\p{Nl}\p{Nd}\p{Extended_Pictographic}\p{Regional_Indicator}\u{20E3}]")
         .unwrap_or_else(|error| unreachable!("{error}"))
 });
@@ -38,7 +38,7 @@ pub(super) fn standard(text: &str, emit: &mut dyn FnMut(&str)) {
             token = &text[start..at + more.len()];
         }
         if token.bytes().any(|byte| byte.is_ascii_alphanumeric())
-            || (!token.is_ascii() && OF_TOKEN.is_match(token))
+            || (!token.is_ascii() && TOKEN_CHARACTER.is_match(token))
         {
             cut(token, emit);
         }

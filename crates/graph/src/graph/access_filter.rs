@@ -70,13 +70,13 @@ impl Graph {
 
     /// Returns the node if it exists and is not hidden.
     #[inline]
-    pub(crate) fn seen_node(&self, id: NodeId) -> Option<&NodeRecord> {
+    pub(crate) fn visible_node(&self, id: NodeId) -> Option<&NodeRecord> {
         self.node(id).filter(|node| self.filter.as_ref().is_none_or(|filter| filter.sees_node(id.0, node)))
     }
 
     /// Returns the relationship if it exists and is not hidden.
     #[inline]
-    pub(crate) fn seen_relationship(&self, id: RelationshipId) -> Option<RelationshipEnds> {
+    pub(crate) fn visible_relationship(&self, id: RelationshipId) -> Option<RelationshipEnds> {
         let record = self.relationships.get(id.0)?;
         let is_seen = self.filter.as_ref().is_none_or(|filter| filter.sees_relationship(self, id.0, record));
         is_seen.then_some(record)
@@ -85,7 +85,7 @@ impl Graph {
     /// Returns false if the node or its property is hidden.
     pub(crate) fn reads_node_key(&self, id: NodeId, key: KeyId) -> bool {
         let Some(filter) = &self.filter else { return true };
-        self.seen_node(id).is_some_and(|node| {
+        self.visible_node(id).is_some_and(|node| {
             id.0 >= filter.own_nodes || filter.resolved.node_properties.allows(node.labels.as_slice(), key)
         })
     }
@@ -93,7 +93,7 @@ impl Graph {
     /// Returns whether the relationship is visible and its property may be read.
     pub(crate) fn reads_relationship_key(&self, id: RelationshipId, key: KeyId) -> bool {
         let Some(filter) = &self.filter else { return true };
-        self.seen_relationship(id).is_some_and(|record| {
+        self.visible_relationship(id).is_some_and(|record| {
             id.0 >= filter.own_relationships
                 || filter.resolved.relationship_properties.allows(&[record.type_id], key)
         })
@@ -119,15 +119,15 @@ impl Graph {
     }
 
     /// Returns the position of the first entry whose relationship is not hidden.
-    pub(crate) fn first_seen(&self, entries: &[Adjacent]) -> Option<usize> {
-        entries.iter().position(|entry| self.seen_relationship(entry.relationship()).is_some())
+    pub(crate) fn first_visible(&self, entries: &[Adjacent]) -> Option<usize> {
+        entries.iter().position(|entry| self.visible_relationship(entry.relationship()).is_some())
     }
 
-    pub(crate) fn seen_degree(&self, id: NodeId, direction: Direction, type_id: Option<TypeId>) -> u64 {
+    pub(crate) fn visible_degree(&self, id: NodeId, direction: Direction, type_id: Option<TypeId>) -> u64 {
         self.adjacency(id, direction, type_id).map(|entries| entries.len() as u64).sum()
     }
 
-    pub(crate) fn count_seen_type(&self, filter: &AccessFilter, type_id: TypeId) -> u64 {
+    pub(crate) fn count_visible_type(&self, filter: &AccessFilter, type_id: TypeId) -> u64 {
         let Some(set) = self.by_type.get(usize::from(type_id.0)) else { return 0 };
         let sees_type = filter.sees_type(type_id);
         if sees_type && filter.resolved.nodes.is_unlimited() {
@@ -135,10 +135,10 @@ impl Graph {
         }
         // For a hidden type, only relationships created by this statement are visible.
         let from = if sees_type { 0 } else { filter.own_relationships };
-        set.count_from(from, |id| self.seen_relationship(RelationshipId(id)).is_some())
+        set.count_from(from, |id| self.visible_relationship(RelationshipId(id)).is_some())
     }
 
-    pub(crate) fn count_seen_pattern(
+    pub(crate) fn count_visible_pattern(
         &self,
         filter: &AccessFilter,
         label: LabelId,
@@ -157,7 +157,7 @@ impl Graph {
             }
             None if filter.resolved.nodes.is_unlimited() => {
                 let types = (0..self.by_type.len()).map(|id| TypeId(id as u16));
-                types.map(|type_id| self.count_seen_pattern(filter, label, direction, Some(type_id))).sum()
+                types.map(|type_id| self.count_visible_pattern(filter, label, direction, Some(type_id))).sum()
             }
             _ => {
                 let Some(set) = self.by_label.get(usize::from(label.0)) else { return 0 };
@@ -172,7 +172,7 @@ impl Graph {
                         )
                     };
                     return of_type.count_from(0, |id| {
-                        self.seen_relationship(RelationshipId(id)).is_some_and(has_label)
+                        self.visible_relationship(RelationshipId(id)).is_some_and(has_label)
                     });
                 }
                 let mut count = 0;
@@ -195,7 +195,7 @@ impl Graph {
     }
 
     /// Returns the number of entries that are not hidden, and of distinct keys among them.
-    pub(crate) fn seen_statistics(&self, index: &Index) -> (u64, u64) {
+    pub(crate) fn visible_statistics(&self, index: &Index) -> (u64, u64) {
         let definition = &index.definition;
         let (mut count, mut distinct, mut last) = (0, 0, Vec::new());
         index.for_each(|key, id| {

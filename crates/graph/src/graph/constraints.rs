@@ -19,8 +19,8 @@ use crate::{
 
 impl ConstraintDefinition {
     /// Returns the first key whose value violates this constraint.
-    fn broken_by(&self, property: impl Fn(KeyId) -> Value) -> Option<KeyId> {
-        let is_broken: Box<dyn Fn(&Value) -> bool> = match &self.kind {
+    fn violating_key(&self, property: impl Fn(KeyId) -> Value) -> Option<KeyId> {
+        let is_violated: Box<dyn Fn(&Value) -> bool> = match &self.kind {
             ConstraintKind::Unique => return None,
             ConstraintKind::Exists | ConstraintKind::Key => Box::new(Value::is_null),
             ConstraintKind::Type(text) => {
@@ -30,7 +30,7 @@ impl ConstraintDefinition {
                 })
             }
         };
-        self.keys.iter().copied().find(|key| is_broken(&property(*key)))
+        self.keys.iter().copied().find(|key| is_violated(&property(*key)))
     }
 
     /// Checks the existence and the type of the properties of these entities.
@@ -46,7 +46,7 @@ impl ConstraintDefinition {
 
     fn violation(&self, entity: u64, property: impl Fn(KeyId) -> Value) -> Option<Violation> {
         let constraint = || Arc::clone(&self.name);
-        self.broken_by(property).map(|key| Violation { constraint: constraint(), entity, key })
+        self.violating_key(property).map(|key| Violation { constraint: constraint(), entity, key })
     }
 }
 
@@ -59,17 +59,21 @@ impl Graph {
     /// Returns the first existence or type constraint that this node violates.
     pub fn node_violation(&self, id: NodeId) -> Option<Violation> {
         let node = self.node(id)?;
-        let ours =
-            self.constraints.about(node.labels.as_slice().iter().map(|label| EntityKind::Node(*label)));
-        let mut ours = ours.into_iter().filter_map(|number| self.constraints.get(number));
-        ours.find_map(|one| one.violation(id.0, |key| self.node_properties.get(id.0, key).to_value()))
+        let applicable =
+            self.constraints.covering(node.labels.as_slice().iter().map(|label| EntityKind::Node(*label)));
+        let mut applicable = applicable.into_iter().filter_map(|number| self.constraints.get(number));
+        applicable.find_map(|constraint| {
+            constraint.violation(id.0, |key| self.node_properties.get(id.0, key).to_value())
+        })
     }
 
     /// Returns the first existence or type constraint that this relationship violates.
     pub fn relationship_violation(&self, id: RelationshipId) -> Option<Violation> {
         let record = self.relationships.get(id.0)?;
-        let mut ours = self.constraints_on(EntityKind::Relationship(record.type_id));
-        ours.find_map(|one| one.violation(id.0, |key| self.relationship_properties.get(id.0, key).to_value()))
+        let mut applicable = self.constraints_on(EntityKind::Relationship(record.type_id));
+        applicable.find_map(|constraint| {
+            constraint.violation(id.0, |key| self.relationship_properties.get(id.0, key).to_value())
+        })
     }
 
     /// Checks that all entities satisfy all constraints. This is part of the self-check.

@@ -81,7 +81,7 @@ impl View {
 
     /// Returns the graph restricted to what a user may see. Hidden data appears not to exist. Costs nothing
     /// for an unrestricted user.
-    pub fn seen_by(&self, rights: &Arc<Rights>) -> View {
+    pub fn restricted_to(&self, rights: &Arc<Rights>) -> View {
         match AccessFilter::of_view(rights.resolved(&self.tokens)) {
             None if self.filter.is_none() => self.clone(),
             filter => View(Arc::new(Graph { filter, ..(*self.0).clone() })),
@@ -90,7 +90,7 @@ impl View {
 }
 
 impl Rights {
-    /// Like [`View::seen_by`], for a borrowed graph.
+    /// Like [`View::restricted_to`], for a borrowed graph.
     pub fn restrict(&self, graph: &Graph) -> Graph {
         Graph { filter: AccessFilter::of_view(self.resolved(&graph.tokens)), ..graph.clone() }
     }
@@ -267,7 +267,7 @@ impl Draft {
 
     /// Removes from the undo log the value overwritten by `last`, the newest effect. The same transaction
     /// must have written that value.
-    pub fn forget_overwritten_value(&mut self, last: &Effect) {
+    pub fn discard_overwritten_value(&mut self, last: &Effect) {
         if let (Some(log), Some(removal)) = (&mut self.undo_log, removal_of(last)) {
             log.replace_last(&removal);
         }
@@ -337,8 +337,8 @@ impl Graph {
     }
 
     /// Adds the hash of a fact to the fingerprint, or subtracts it if the fact is no longer true.
-    pub(crate) fn note(&mut self, hash: u128, is_there: bool) {
-        let change = if is_there { u128::wrapping_add } else { u128::wrapping_sub };
+    pub(crate) fn track_fact(&mut self, hash: u128, is_present: bool) {
+        let change = if is_present { u128::wrapping_add } else { u128::wrapping_sub };
         self.fingerprint = change(self.fingerprint, hash);
     }
 
@@ -364,14 +364,14 @@ impl Graph {
             TokenKind::RelationshipType => self.by_type.push_back(IdSet::default()),
             TokenKind::PropertyKey => {}
         }
-        self.note_token(kind, id, name, true);
+        self.track_token(kind, id, name, true);
         Ok(())
     }
 
-    pub(super) fn note_token(&mut self, kind: TokenKind, id: u32, name: &str, is_there: bool) {
+    pub(super) fn track_token(&mut self, kind: TokenKind, id: u32, name: &str, is_present: bool) {
         self.schema_epoch += 1;
-        self.note(token_fact(kind, id, name), is_there);
-        let change = if is_there { u64::saturating_add } else { u64::saturating_sub };
+        self.track_fact(token_fact(kind, id, name), is_present);
+        let change = if is_present { u64::saturating_add } else { u64::saturating_sub };
         self.content_bytes = change(self.content_bytes, ENTITY_BYTES + name.len() as u64);
     }
 }

@@ -19,7 +19,7 @@ use crate::{
 
 const DIRECTIONS: [Direction; 2] = [Direction::Outgoing, Direction::Incoming];
 /// The minimum entity count for loading a snapshot in parallel.
-pub(crate) const THREADS_FROM: u64 = 20_000;
+pub(crate) const PARALLEL_ENTITIES_MIN: u64 = 20_000;
 
 impl Graph {
     pub(crate) fn create_node(
@@ -43,11 +43,11 @@ impl Graph {
         self.check_unique(&entries, id.0)?;
         for label in labels.as_slice() {
             self.by_label[usize::from(label.0)].insert(id.0);
-            self.note_label(id, *label, true);
+            self.track_label(id, *label, true);
         }
         self.insert_entries(entries, id.0);
-        self.note_new_properties(Fact::NodeProperty, id.0, &properties);
-        self.note(FactHasher::new(Fact::Node).word(id.0).finish(), true);
+        self.track_new_properties(Fact::NodeProperty, id.0, &properties);
+        self.track_fact(FactHasher::new(Fact::Node).word(id.0).finish(), true);
         self.all_nodes.insert(id.0);
         self.nodes.set(id.0, NodeRecord { labels });
         self.node_properties.insert(id.0, properties.drain(..));
@@ -64,9 +64,9 @@ impl Graph {
         self.remove_properties(Fact::NodeProperty, &self.indexes_of(&labels), id.0);
         for label in labels.as_slice() {
             self.by_label[usize::from(label.0)].remove(id.0);
-            self.note_label(id, *label, false);
+            self.track_label(id, *label, false);
         }
-        self.note(FactHasher::new(Fact::Node).word(id.0).finish(), false);
+        self.track_fact(FactHasher::new(Fact::Node).word(id.0).finish(), false);
         self.all_nodes.remove(id.0);
         self.nodes.delete(id.0);
         Ok(())
@@ -106,7 +106,7 @@ impl Graph {
             let entries = self.relationship_entries(ends.type_id, &properties);
             self.check_unique(&entries, id.0)?;
             self.insert_entries(entries, id.0);
-            self.note_new_properties(Fact::RelationshipProperty, id.0, &properties);
+            self.track_new_properties(Fact::RelationshipProperty, id.0, &properties);
             self.relationship_properties.insert(id.0, properties.drain(..));
         }
         self.relationships.insert(id.0, ends);
@@ -117,7 +117,7 @@ impl Graph {
 
     pub(crate) fn delete_relationship(&mut self, id: RelationshipId) -> Result<(), ApplyError> {
         let ends = self.relationship(id).ok_or(ApplyError::RelationshipMissing(id))?;
-        let indexes = self.indexes.about(std::iter::once(EntityKind::Relationship(ends.type_id)));
+        let indexes = self.indexes.covering(std::iter::once(EntityKind::Relationship(ends.type_id)));
         self.remove_properties(Fact::RelationshipProperty, &indexes, id.0);
         self.relationships.delete(id.0);
         let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.sides);
@@ -129,19 +129,19 @@ impl Graph {
     }
 
     /// Updates bitmaps, counts and the fingerprint after a relationship was created or deleted.
-    fn count_relationship(&mut self, id: RelationshipId, ends: RelationshipEnds, is_there: bool) {
+    fn count_relationship(&mut self, id: RelationshipId, ends: RelationshipEnds, is_present: bool) {
         let by_type = &mut self.by_type[usize::from(ends.type_id.0)];
-        if is_there {
+        if is_present {
             self.all_relationships.insert(id.0);
             by_type.insert(id.0);
         } else {
             self.all_relationships.remove(id.0);
             by_type.remove(id.0);
         }
-        self.note(relationship_fact(id, ends), is_there);
+        self.track_fact(relationship_fact(id, ends), is_present);
         for (node, direction) in [(ends.start, Direction::Outgoing), (ends.end, Direction::Incoming)] {
             for label in self.nodes.get(node.0).map_or(&[][..], |node| node.labels.as_slice()) {
-                self.pattern_counts.add(*label, direction, ends.type_id, if is_there { 1 } else { -1 });
+                self.pattern_counts.add(*label, direction, ends.type_id, if is_present { 1 } else { -1 });
             }
         }
     }
@@ -163,7 +163,7 @@ impl Graph {
         value: &Value,
     ) -> Result<(), ApplyError> {
         let ends = self.relationship(id).ok_or(ApplyError::RelationshipMissing(id))?;
-        let indexes = self.indexes.about(std::iter::once(EntityKind::Relationship(ends.type_id)));
+        let indexes = self.indexes.covering(std::iter::once(EntityKind::Relationship(ends.type_id)));
         self.set_property(Fact::RelationshipProperty, indexes, id.0, key, value)
     }
 
@@ -193,12 +193,12 @@ impl Graph {
         }
         let old = self.store(fact).get(id, key).to_value();
         if !old.is_null() {
-            self.note_property(fact, id, key, &old, false);
+            self.track_property(fact, id, key, &old, false);
         }
         if value.is_null() {
             self.store_mut(fact).remove(id, Some(key));
         } else {
-            self.note_property(fact, id, key, &value, true);
+            self.track_property(fact, id, key, &value, true);
             self.store_mut(fact).insert(id, std::iter::once((key, value)));
         }
         Ok(())
@@ -210,7 +210,7 @@ impl Graph {
         self.remove_entries(entries, id);
         let keys: SmallVec<[KeyId; 16]> = self.store(fact).borrowed(id).map(|(key, _)| key).collect();
         for key in keys {
-            self.note_property(fact, id, key, &self.store(fact).get(id, key).to_value(), false);
+            self.track_property(fact, id, key, &self.store(fact).get(id, key).to_value(), false);
         }
         self.store_mut(fact).remove(id, None);
     }
@@ -255,26 +255,26 @@ impl Graph {
         Ok(())
     }
 
-    fn relabel(&mut self, id: NodeId, label: LabelId, labels: Labels, is_there: bool) {
+    fn relabel(&mut self, id: NodeId, label: LabelId, labels: Labels, is_present: bool) {
         self.nodes.set(id.0, NodeRecord { labels });
         for direction in DIRECTIONS {
             for (type_id, degree) in self.sides[direction as usize].types(id) {
-                let change = if is_there { degree as i64 } else { -(degree as i64) };
+                let change = if is_present { degree as i64 } else { -(degree as i64) };
                 self.pattern_counts.add(label, direction, type_id, change);
             }
         }
         let set = &mut self.by_label[usize::from(label.0)];
-        if is_there {
+        if is_present {
             set.insert(id.0)
         } else {
             set.remove(id.0)
         };
-        self.note_label(id, label, is_there);
+        self.track_label(id, label, is_present);
     }
 
-    fn note_label(&mut self, id: NodeId, label: LabelId, is_there: bool) {
-        self.note(label_fact(id, label), is_there);
-        let change = if is_there { u64::saturating_add } else { u64::saturating_sub };
+    fn track_label(&mut self, id: NodeId, label: LabelId, is_present: bool) {
+        self.track_fact(label_fact(id, label), is_present);
+        let change = if is_present { u64::saturating_add } else { u64::saturating_sub };
         self.content_bytes = change(self.content_bytes, VALUE_BYTES);
     }
 
@@ -296,18 +296,18 @@ impl Graph {
 
     // ------------------------------------------------------------------------------------- loading a snapshot
 
-    /// Builds the adjacency after all relationships were added with `record_relationship`, and runs `beside`, which
+    /// Builds the adjacency after all relationships were added with `record_relationship`, and runs `concurrent_work`, which
     /// must not use the adjacency. In a large graph, each direction gets a thread of its own.
-    pub(crate) fn build_adjacency<R>(&mut self, beside: impl FnOnce(&mut Graph) -> R) -> R {
+    pub(crate) fn build_adjacency<R>(&mut self, concurrent_work: impl FnOnce(&mut Graph) -> R) -> R {
         let (relationships, is_large) =
-            (&self.relationships.clone(), self.relationship_count() >= THREADS_FROM);
+            (&self.relationships.clone(), self.relationship_count() >= PARALLEL_ENTITIES_MIN);
         std::thread::scope(|scope| {
             let builds = DIRECTIONS.map(|direction| {
                 let build = move || Adjacency::build(relationships, direction);
                 let thread = std::thread::Builder::new().name("samyama-load".into());
                 (build, is_large.then(|| thread.spawn_scoped(scope, build).ok()).flatten())
             });
-            let result = beside(self);
+            let result = concurrent_work(self);
             self.sides = builds.map(|(build, thread)| match thread {
                 Some(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
                 None => build(),
@@ -342,14 +342,14 @@ impl Graph {
         Ok(list)
     }
 
-    fn note_property(&mut self, fact: Fact, id: u64, key: KeyId, value: &Value, is_there: bool) {
-        self.note(property_fact(fact, id, key, value), is_there);
-        self.note_property_size((matches!(fact, Fact::NodeProperty), id, key), value, is_there);
+    fn track_property(&mut self, fact: Fact, id: u64, key: KeyId, value: &Value, is_present: bool) {
+        self.track_fact(property_fact(fact, id, key, value), is_present);
+        self.track_property_size((matches!(fact, Fact::NodeProperty), id, key), value, is_present);
     }
 
-    fn note_new_properties(&mut self, fact: Fact, id: u64, properties: &Properties) {
+    fn track_new_properties(&mut self, fact: Fact, id: u64, properties: &Properties) {
         for (key, value) in properties {
-            self.note_property(fact, id, *key, value, true);
+            self.track_property(fact, id, *key, value, true);
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::fulltext::postings::{Posting, PostingBlock, head_of};
 use crate::{EntityKind, Graph, IndexId, KeyId};
 
 /// Skipping this many blocks costs about as much as a search from the root.
-const PASSED_MAX: usize = 8;
+const LINEAR_SKIP_MAX: usize = 8;
 
 #[derive(Clone, Copy)]
 pub struct FieldReader<'a> {
@@ -117,7 +117,7 @@ impl<'a> TermCursor<'a> {
     pub fn seek(&mut self, least: &[u8]) -> Option<&'a str> {
         let head = head_of(least);
         let near =
-            self.blocks.by_ref().take(PASSED_MAX).find(|block| block.compare_term(head, least).is_ge());
+            self.blocks.by_ref().take(LINEAR_SKIP_MAX).find(|block| block.compare_term(head, least).is_ge());
         if near.is_none() {
             self.blocks = self.field.index.blocks_from(least.max(&[0]), 0);
         }

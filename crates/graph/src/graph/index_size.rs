@@ -42,13 +42,13 @@ impl Graph {
 
     /// Estimates the peak index growth while an effect is applied.
     pub fn index_growth_bytes(&self, effect: &Effect) -> usize {
-        let of_type = |type_id| self.indexes.about(std::iter::once(EntityKind::Relationship(type_id)));
+        let of_type = |type_id| self.indexes.covering(std::iter::once(EntityKind::Relationship(type_id)));
         match effect {
             Effect::CreateIndex(index) | Effect::CreateConstraint { index: Some(index), .. } => {
                 self.build_bytes(index)
             }
             Effect::CreateNode { labels, properties, .. } => {
-                let indexes = self.indexes.about(labels.iter().map(|label| EntityKind::Node(*label)));
+                let indexes = self.indexes.covering(labels.iter().map(|label| EntityKind::Node(*label)));
                 properties.iter().map(|(key, value)| self.bytes_in(&indexes, *key, value)).sum()
             }
             Effect::CreateRelationship { type_id, properties, .. } => {
@@ -65,7 +65,7 @@ impl Graph {
                 value: value @ (Value::String(_) | Value::List(_)),
             } => self.relationship(*id).map_or(0, |ends| self.bytes_in(&of_type(ends.type_id), *key, value)),
             Effect::AddLabel { id, label } => {
-                let indexes = self.indexes.about(std::iter::once(EntityKind::Node(*label)));
+                let indexes = self.indexes.covering(std::iter::once(EntityKind::Node(*label)));
                 self.definitions(&indexes).map(|index| self.entity_bytes(index, id.0)).sum()
             }
             _ => 0,

@@ -85,7 +85,7 @@ impl Graph {
         }
         definition.entities().try_for_each(|entity| self.check_entity_kind(entity))?;
         self.populate(Some(definition), constraint)?;
-        self.note_schema(index_fact(definition), true);
+        self.track_schema(index_fact(definition), true);
         self.next_index = definition.id.0 + 1;
         Ok(())
     }
@@ -111,7 +111,7 @@ impl Graph {
         }
         self.constraints.insert(self.constraints.next_number(), constraint.clone());
         self.rules += u32::from(constraint.kind != ConstraintKind::Unique);
-        self.note_schema(constraint_fact(constraint), true);
+        self.track_schema(constraint_fact(constraint), true);
         Ok(())
     }
 
@@ -129,22 +129,22 @@ impl Graph {
             return Err(ApplyError::IndexOwned { index: Arc::clone(name), constraint: Arc::clone(owner) });
         }
         let id = index.id;
-        self.forget_index(id);
+        self.remove_index(id);
         Ok(())
     }
 
-    fn forget_index(&mut self, id: IndexId) {
+    fn remove_index(&mut self, id: IndexId) {
         self.vectors.remove(id);
         self.builds.populating.remove(&id.0);
         if let Some(index) = self.indexes.remove(id.0) {
-            self.note_schema(index_fact(&index.definition), false);
+            self.track_schema(index_fact(&index.definition), false);
         }
     }
 
     /// Updates the fingerprints and the schema epoch after an index or constraint was created or dropped.
-    fn note_schema(&mut self, fact: u128, is_there: bool) {
-        self.note(fact, is_there);
-        let change = if is_there { u128::wrapping_add } else { u128::wrapping_sub };
+    fn track_schema(&mut self, fact: u128, is_present: bool) {
+        self.track_fact(fact, is_present);
+        let change = if is_present { u128::wrapping_add } else { u128::wrapping_sub };
         self.schema_fingerprint = change(self.schema_fingerprint, fact);
         self.schema_epoch += 1;
     }
@@ -155,9 +155,9 @@ impl Graph {
             return Err(ApplyError::NameUnknown(Arc::clone(name)));
         };
         self.rules -= u32::from(constraint.kind != ConstraintKind::Unique);
-        self.note_schema(constraint_fact(&constraint), false);
+        self.track_schema(constraint_fact(&constraint), false);
         if let Some(index) = constraint.index {
-            self.forget_index(index);
+            self.remove_index(index);
         }
         Ok(())
     }
@@ -188,12 +188,12 @@ impl Graph {
     }
 
     pub(crate) fn relationship_entries(&self, type_id: TypeId, properties: &Properties) -> IndexEntryKeys {
-        let indexes = self.indexes.about(std::iter::once(EntityKind::Relationship(type_id)));
+        let indexes = self.indexes.covering(std::iter::once(EntityKind::Relationship(type_id)));
         self.entries_in(&indexes, properties)
     }
 
     pub(crate) fn indexes_of(&self, labels: &Labels) -> Numbers {
-        self.indexes.about(labels.as_slice().iter().map(|label| EntityKind::Node(*label)))
+        self.indexes.covering(labels.as_slice().iter().map(|label| EntityKind::Node(*label)))
     }
 
     pub(crate) fn entries_in(&self, indexes: &Numbers, properties: &Properties) -> IndexEntryKeys {
@@ -216,7 +216,7 @@ impl Graph {
                 && existing != id
             {
                 let constraint = Arc::clone(constraint);
-                return Err(ApplyError::UniquenessViolated { constraint, existing, refused: id });
+                return Err(ApplyError::UniquenessViolated { constraint, existing, rejected: id });
             }
         }
         Ok(())

@@ -192,17 +192,17 @@ impl Graph {
 
     #[inline]
     pub fn node_exists(&self, id: NodeId) -> bool {
-        self.seen_node(id).is_some()
+        self.visible_node(id).is_some()
     }
 
     /// Yields the labels in ascending order, or nothing if the node does not exist.
     pub fn labels(&self, id: NodeId) -> impl Iterator<Item = LabelId> + '_ {
-        self.seen_node(id).map_or(&[][..], |node| node.labels.as_slice()).iter().copied()
+        self.visible_node(id).map_or(&[][..], |node| node.labels.as_slice()).iter().copied()
     }
 
     #[inline]
     pub fn has_label(&self, id: NodeId, label: LabelId) -> bool {
-        self.seen_node(id).is_some_and(|node| node.labels.contains(label))
+        self.visible_node(id).is_some_and(|node| node.labels.contains(label))
     }
 
     /// Returns null if the node does not exist or does not have the property.
@@ -235,7 +235,7 @@ impl Graph {
 
     #[inline]
     pub fn relationship(&self, id: RelationshipId) -> Option<RelationshipEnds> {
-        self.seen_relationship(id)
+        self.visible_relationship(id)
     }
 
     /// Returns a property of the node or the relationship with this id, depending on what `entity` covers.
@@ -269,7 +269,7 @@ impl Graph {
     // --------------------------------------------------------------------------------------------- adjacency
 
     /// Yields a node's relationships in one direction, as slices: those of one type, or of all types if
-    /// `type_id` is None. Within a type, entries are ordered by neighbour, then by relationship. A self-loop
+    /// `type_id` is None. Within a type, entries are ordered by neighbor, then by relationship. A self-loop
     /// appears once in each direction.
     #[inline]
     pub fn adjacency(
@@ -283,21 +283,21 @@ impl Graph {
         Slices { chunks: self.sides[direction as usize].chunks(id, type_id), restricted, rest: &[] }
     }
 
-    /// Visits the part of [`Graph::adjacency`] that has one neighbour. The time does not grow with the number of other neighbours.
+    /// Visits the part of [`Graph::adjacency`] that has one neighbor. The time does not grow with the number of other neighbors.
     #[inline]
     pub fn adjacency_towards(
         &self,
         id: NodeId,
         direction: Direction,
         type_id: Option<TypeId>,
-        neighbour: NodeId,
+        neighbor: NodeId,
         mut visit: impl FnMut(&[Adjacent]),
     ) {
-        self.sides[direction as usize].towards(id, type_id, neighbour, |entries| {
+        self.sides[direction as usize].towards(id, type_id, neighbor, |entries| {
             match self.relationship_filter() {
                 None => visit(entries),
                 Some(_) => {
-                    entries.chunks(1).filter(|one| self.first_seen(one).is_some()).for_each(&mut visit)
+                    entries.chunks(1).filter(|entry| self.first_visible(entry).is_some()).for_each(&mut visit)
                 }
             }
         });
@@ -307,7 +307,7 @@ impl Graph {
     pub fn degree(&self, id: NodeId, direction: Direction, type_id: Option<TypeId>) -> u64 {
         match self.relationship_filter() {
             None => self.sides[direction as usize].degree(id, type_id),
-            Some(_) => self.seen_degree(id, direction, type_id),
+            Some(_) => self.visible_degree(id, direction, type_id),
         }
     }
 
@@ -350,7 +350,7 @@ impl Graph {
             None => &self.all_relationships,
             Some(type_id) => self.by_type.get(usize::from(type_id.0))?,
         };
-        let is_seen = |id| self.seen_relationship(RelationshipId(id)).is_some();
+        let is_seen = |id| self.visible_relationship(RelationshipId(id)).is_some();
         let next = match self.relationship_filter() {
             None => set.append(from.0, limit, out, RelationshipId),
             Some(_) => set.scan_where(from.0, limit, is_seen, |id| out.push(RelationshipId(id))),
@@ -385,7 +385,7 @@ impl Graph {
     pub fn type_count(&self, type_id: TypeId) -> u64 {
         match self.relationship_filter() {
             None => self.by_type.get(usize::from(type_id.0)).map_or(0, IdSet::len),
-            Some(filter) => self.count_seen_type(filter, type_id),
+            Some(filter) => self.count_visible_type(filter, type_id),
         }
     }
 
@@ -394,7 +394,7 @@ impl Graph {
     pub fn pattern_count(&self, label: LabelId, direction: Direction, type_id: Option<TypeId>) -> u64 {
         match self.relationship_filter() {
             None => self.pattern_counts.get((label, direction, type_id)),
-            Some(filter) => self.count_seen_pattern(filter, label, direction, type_id),
+            Some(filter) => self.count_visible_pattern(filter, label, direction, type_id),
         }
     }
 
@@ -418,7 +418,7 @@ impl Graph {
 
     /// Yields the indexes that cover a label or type, in the order in which they were created.
     pub fn indexes_on(&self, entity: EntityKind) -> impl Iterator<Item = &IndexDefinition> + '_ {
-        let numbers = self.indexes.about(std::iter::once(entity));
+        let numbers = self.indexes.covering(std::iter::once(entity));
         numbers.into_iter().filter_map(move |number| self.indexes.get(number)).map(|index| &index.definition)
     }
 
@@ -436,7 +436,7 @@ impl Graph {
 
     /// Yields the constraints on a label or type, in the order in which they were created.
     pub fn constraints_on(&self, entity: EntityKind) -> impl Iterator<Item = &ConstraintDefinition> + '_ {
-        let numbers = self.constraints.about(std::iter::once(entity));
+        let numbers = self.constraints.covering(std::iter::once(entity));
         numbers.into_iter().filter_map(move |number| self.constraints.get(number))
     }
 
@@ -490,7 +490,7 @@ impl Graph {
     pub fn index_statistics(&self, index: IndexId) -> (u64, u64) {
         match self.index(index) {
             None => (0, 0),
-            Some(index) if self.filter.is_some() => self.seen_statistics(index),
+            Some(index) if self.filter.is_some() => self.visible_statistics(index),
             Some(index) => index.statistics(),
         }
     }
@@ -512,7 +512,7 @@ impl<'a> Iterator for Slices<'a> {
     fn next(&mut self) -> Option<Self::Item> {
         loop {
             if let Some(graph) = self.restricted
-                && let Some(at) = graph.first_seen(self.rest)
+                && let Some(at) = graph.first_visible(self.rest)
             {
                 let (seen, rest) = self.rest[at..].split_at(1);
                 self.rest = rest;

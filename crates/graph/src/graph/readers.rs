@@ -5,7 +5,7 @@
 use crate::store::column::PropertyColumn;
 use crate::store::id_set::IdSet;
 use crate::store::properties::{PropertyStore, position};
-use crate::store::slots::{SLOTS, item, place};
+use crate::store::slots::{SLOTS, item, locate};
 use crate::value::borrowed::ValueRef;
 use crate::{Graph, KeyId, LabelId, NodeId, RelationshipId};
 
@@ -34,7 +34,7 @@ impl<'a> PropertyReader<'a> {
     }
 
     #[inline(always)]
-    fn turn_to(&mut self, page: u64) {
+    fn load_page(&mut self, page: u64) {
         let columns = self.store.columns(page);
         self.page = page;
         self.column = columns.get(self.position).filter(|column| column.key == self.key);
@@ -48,13 +48,13 @@ impl<'a> PropertyReader<'a> {
     /// Returns null if the entity does not exist or does not have the property.
     #[inline(always)]
     pub fn get(&mut self, id: u64) -> ValueRef<'a> {
-        let (page, slot) = place(id);
+        let (page, slot) = locate(id);
         if page != self.page {
             if let Some(graph) = self.restricted {
                 // This leaves `self.page` at `NO_PAGE`, so every id is checked.
                 return get_restricted(graph, self.of_nodes, id, self.key);
             }
-            self.turn_to(page);
+            self.load_page(page);
         }
         match self.column {
             Some(column) => column.get(slot),
@@ -66,14 +66,14 @@ impl<'a> PropertyReader<'a> {
     /// than calling `get` for each.
     pub fn integers(&mut self, ids: &[u64], out: &mut Vec<i64>) {
         self.numbers(ids, out, PropertyColumn::integers, |value| {
-            if let ValueRef::Integer(one) = value { Some(one) } else { None }
+            if let ValueRef::Integer(integer) = value { Some(integer) } else { None }
         });
     }
 
     /// Like `integers`, for floats.
     pub fn floats(&mut self, ids: &[u64], out: &mut Vec<f64>) {
         self.numbers(ids, out, PropertyColumn::floats, |value| {
-            if let ValueRef::Float(one) = value { Some(one) } else { None }
+            if let ValueRef::Float(float) = value { Some(float) } else { None }
         });
     }
 
@@ -86,28 +86,28 @@ impl<'a> PropertyReader<'a> {
     ) {
         out.reserve(ids.len());
         // The values are located first and read afterwards in a short loop, so that their cache misses overlap.
-        let mut places: Vec<&T> = Vec::with_capacity(ids.len());
+        let mut locations: Vec<&T> = Vec::with_capacity(ids.len());
         while let Some(&id) = ids.first() {
-            let page = place(id).0;
-            let (same, rest) = ids.split_at(ids.iter().take_while(|id| place(**id).0 == page).count());
+            let page = locate(id).0;
+            let (same, rest) = ids.split_at(ids.iter().take_while(|id| locate(**id).0 == page).count());
             ids = rest;
             if self.restricted.is_none() {
-                self.turn_to(page);
+                self.load_page(page);
             }
-            let slots = same.iter().map(|id| place(*id).1);
+            let slots = same.iter().map(|id| locate(*id).1);
             if let Some((all, present)) = self.column.and_then(&all_of)
                 && (present == u64::MAX || slots.clone().all(|slot| present >> slot & 1 == 1))
             {
-                places.extend(slots.map(|slot| item::<SLOTS, T>(all, present, slot)));
+                locations.extend(slots.map(|slot| item::<SLOTS, T>(all, present, slot)));
                 continue;
             }
-            out.extend(places.drain(..).copied());
+            out.extend(locations.drain(..).copied());
             for id in same {
                 let Some(number) = number_of(self.get(*id)) else { return };
                 out.push(number);
             }
         }
-        out.extend(places);
+        out.extend(locations);
     }
 }
 
@@ -136,7 +136,7 @@ impl LabelReader<'_> {
     /// Returns false if the node does not exist.
     #[inline(always)]
     pub fn has(&mut self, id: NodeId) -> bool {
-        let (page, slot) = place(id.0);
+        let (page, slot) = locate(id.0);
         if page != self.page {
             (self.page, self.word) = (page, self.nodes.map_or(0, |nodes| nodes.word(page)));
         }

@@ -1,7 +1,7 @@
 //! The size of a graph's data, for quotas and format limits. It depends only on the content, so it is the same on every member.
 
 use crate::limits::ENTITY_BYTES_MAX;
-use crate::store::slots::place;
+use crate::store::slots::locate;
 use crate::{ApplyError, Effect, Graph, KeyId, NodeId, Value, ValueRef};
 
 /// The base size of a node, relationship or token name.
@@ -100,15 +100,15 @@ impl Graph {
     }
 
     /// Counts a property that was added or removed.
-    pub(super) fn note_property_size(&mut self, property: PropertyId, value: &Value, is_there: bool) {
+    pub(super) fn track_property_size(&mut self, property: PropertyId, value: &Value, is_present: bool) {
         let bytes = property_bytes(value);
-        let change = if is_there { u64::saturating_add } else { u64::saturating_sub };
+        let change = if is_present { u64::saturating_add } else { u64::saturating_sub };
         self.content_bytes = change(self.content_bytes, bytes);
         let is_float_list =
             matches!(value, Value::List(items) if matches!(items.first(), Some(Value::Float(_))));
         self.float_lists = change(self.float_lists, is_float_list.into());
         self.large_values = change(self.large_values, (bytes > SMALL_VALUE_BYTES_MAX).into());
-        match (is_long_list(value), is_there) {
+        match (is_long_list(value), is_present) {
             (true, true) => _ = self.long_list_bytes.insert(property, bytes),
             (true, false) => _ = self.long_list_bytes.remove(&property),
             (false, _) => {}
@@ -134,8 +134,8 @@ impl Graph {
     /// Returns how many columns beyond the usual number have to be searched to list the properties of a node or relationship.
     pub fn excess_columns(&self, entity: &Value) -> usize {
         let columns = match *entity {
-            Value::Node(id) => self.node_properties.columns(place(id.0).0),
-            Value::Relationship(id) => self.relationship_properties.columns(place(id.0).0),
+            Value::Node(id) => self.node_properties.columns(locate(id.0).0),
+            Value::Relationship(id) => self.relationship_properties.columns(locate(id.0).0),
             _ => return 0,
         };
         columns.len().saturating_sub(FEW_KEYS_MAX)

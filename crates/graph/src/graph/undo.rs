@@ -162,7 +162,7 @@ impl Graph {
         }
         sets.and_then(|sets| sets.pop_back());
         self.tokens.pop(kind);
-        self.note_token(kind, id, name, false);
+        self.track_token(kind, id, name, false);
         Ok(())
     }
 }

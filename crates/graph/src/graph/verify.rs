@@ -97,9 +97,9 @@ impl Graph {
             }
             let sides =
                 [(ends.start, ends.end, Direction::Outgoing), (ends.end, ends.start, Direction::Incoming)];
-            for (node, neighbour, direction) in sides {
+            for (node, neighbor, direction) in sides {
                 let mut entries = self.adjacency(node, direction, Some(ends.type_id)).flatten();
-                if !entries.any(|entry| entry.relationship() == number && entry.neighbour() == neighbour) {
+                if !entries.any(|entry| entry.relationship() == number && entry.neighbor() == neighbor) {
                     problem =
                         Some(format!("relationship {id} is missing from the adjacency of node {}", node.0));
                 }

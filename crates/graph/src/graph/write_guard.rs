@@ -69,28 +69,28 @@ impl WriteGuard {
                 self.check_keys(graph, properties, |key| scope.allows(&[*type_id], key))
             }
             Effect::DeleteRelationship { id } => {
-                let type_id = seen_type(graph, *id)?;
+                let type_id = visible_type(graph, *id)?;
                 self.demand(changes.delete_relationships.allows_every(&[type_id]), || {
                     let name = name_of(&graph.tokens.types, u32::from(type_id.0));
                     format!("Delete relationship with type '{name}'")
                 })
             }
             Effect::SetNodeProperty { id, key, .. } => {
-                let labels = seen_labels(graph, *id)?;
+                let labels = visible_labels(graph, *id)?;
                 self.check_key(graph, *key, changes.set_node_properties.allows(labels, *key))
             }
             Effect::SetRelationshipProperty { id, key, .. } => {
-                let type_id = seen_type(graph, *id)?;
+                let type_id = visible_type(graph, *id)?;
                 self.check_key(graph, *key, changes.set_relationship_properties.allows(&[type_id], *key))
             }
             Effect::AddLabel { id, label } => {
-                seen_labels(graph, *id)?;
+                visible_labels(graph, *id)?;
                 self.demand(changes.set_labels.allows_any(&[*label]), || {
                     format!("Set label for label '{}'", label_names(graph, &[*label]))
                 })
             }
             Effect::RemoveLabel { id, label } => {
-                seen_labels(graph, *id)?;
+                visible_labels(graph, *id)?;
                 self.demand(changes.remove_labels.allows_any(&[*label]), || {
                     format!("Remove label for label '{}'", label_names(graph, &[*label]))
                 })
@@ -117,7 +117,7 @@ impl WriteGuard {
     /// A node with hidden relationships cannot be deleted. The error is the same as without the privilege to
     /// delete the node, because it must not reveal that they exist.
     fn check_delete(&self, graph: &Graph, id: NodeId) -> Result<(), ApplyError> {
-        let node = graph.seen_node(id).ok_or(ApplyError::NodeMissing(id))?;
+        let node = graph.visible_node(id).ok_or(ApplyError::NodeMissing(id))?;
         let has_hidden =
             |direction| graph.sides[direction as usize].degree(id, None) > graph.degree(id, direction, None);
         let labels = node.labels.as_slice();
@@ -143,12 +143,12 @@ impl WriteGuard {
     }
 }
 
-fn seen_type(graph: &Graph, id: RelationshipId) -> Result<TypeId, ApplyError> {
+fn visible_type(graph: &Graph, id: RelationshipId) -> Result<TypeId, ApplyError> {
     graph.relationship(id).map(|ends| ends.type_id).ok_or(ApplyError::RelationshipMissing(id))
 }
 
-fn seen_labels(graph: &Graph, id: NodeId) -> Result<&[LabelId], ApplyError> {
-    graph.seen_node(id).map(|node| node.labels.as_slice()).ok_or(ApplyError::NodeMissing(id))
+fn visible_labels(graph: &Graph, id: NodeId) -> Result<&[LabelId], ApplyError> {
+    graph.visible_node(id).map(|node| node.labels.as_slice()).ok_or(ApplyError::NodeMissing(id))
 }
 
 /// Returns the name, or nothing if the effect names an id that the graph does not have.

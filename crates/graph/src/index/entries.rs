@@ -189,8 +189,9 @@ impl Entries {
 
     /// Yields the entities whose key is a string that contains `fragment`. Scans all strings.
     pub(crate) fn with_fragment(&self, fragment: &str) -> impl Iterator<Item = u64> {
-        let has_it = move |entry: &&StringEntry| entry.key.as_ref().is_some_and(|key| key.contains(fragment));
-        self.strings.after(|_| false).filter(has_it).map(|entry| entry.id)
+        let is_match =
+            move |entry: &&StringEntry| entry.key.as_ref().is_some_and(|key| key.contains(fragment));
+        self.strings.after(|_| false).filter(is_match).map(|entry| entry.id)
     }
 
     /// Yields entries starting at `start`, except those with a single integer or string key.
@@ -295,7 +296,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_of_all_types_are_found_and_scanned_in_the_order_of_cypher() {
+    fn keys_of_all_types_are_found_and_scanned_in_cypher_order() {
         let floats =
             [-0.0, 0.5, 1.0, -1.5, 2f64.powi(63), -(2f64.powi(63)), f64::INFINITY, f64::NAN].map(Value::from);
         let integers = [0, 1, -2, i64::MAX, i64::MIN].map(Value::from);
@@ -314,7 +315,7 @@ mod tests {
         // Three floats equal an integer. The first such pair is -0.0 and 0.
         assert_eq!((500 - duplicates.count, duplicates.first), (values.len() as u64 - 3, Some((8, 0))));
         for (entries, start) in
-            [&inserted, &built].into_iter().flat_map(|one| keys().map(move |key| (one, key)))
+            [&inserted, &built].into_iter().flat_map(|source| keys().map(move |key| (source, key)))
         {
             let (expected, mut found) =
                 (&model[model.partition_point(|(key, _)| *key < start)..], Vec::new());

@@ -355,14 +355,14 @@ fn within(value: &Value, range: &IndexRange) -> Within {
             Bound::Included(limit) | Bound::Excluded(limit) if compare::order(value, limit).is_gt() => {
                 Within::Past
             }
-            Bound::Unbounded if behind_type_of(&range.lower, value) => Within::Past,
+            Bound::Unbounded if sorts_after_type(&range.lower, value) => Within::Past,
             _ => Within::NotYet,
         },
     }
 }
 
 /// Returns true if the type of `value` sorts after the type of the lower bound.
-fn behind_type_of(lower: &Bound, value: &Value) -> bool {
+fn sorts_after_type(lower: &Bound, value: &Value) -> bool {
     match lower {
         Bound::Unbounded => false,
         Bound::Included(limit) | Bound::Excluded(limit) => {

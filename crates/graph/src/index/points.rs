@@ -58,15 +58,15 @@ impl PointSet {
             [Some((west, east)), None]
         };
         let read_strip = move |(west, east): (i64, i64)| {
-            let after = self.0.after(|one| (one.srid, one.x) < (low.srid, west));
-            after.take_while(move |one| one.srid == low.srid && one.x <= east)
+            let after = self.0.after(|entry| (entry.srid, entry.x) < (low.srid, west));
+            after.take_while(move |entry| entry.srid == low.srid && entry.x <= east)
         };
         strips
             .into_iter()
             .flatten()
             .flat_map(read_strip)
-            .filter(move |one| rows.contains(&one.y))
-            .map(|one| one.id)
+            .filter(move |entry| rows.contains(&entry.y))
+            .map(|entry| entry.id)
     }
 }
 

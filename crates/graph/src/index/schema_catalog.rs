@@ -59,11 +59,11 @@ impl<T> Default for SchemaCatalog<T> {
 
 impl<T: Covers> SchemaCatalog<T> {
     pub fn iter(&self) -> impl Iterator<Item = &T> + '_ {
-        self.by_number.values().map(|one| &**one)
+        self.by_number.values().map(|entry| &**entry)
     }
 
     pub fn get(&self, number: u32) -> Option<&T> {
-        self.by_number.get(&number).map(|one| &**one)
+        self.by_number.get(&number).map(|entry| &**entry)
     }
 
     pub fn get_mut(&mut self, number: u32) -> Option<&mut T> {
@@ -85,7 +85,7 @@ impl<T: Covers> SchemaCatalog<T> {
 
     /// Returns the numbers of those that cover any of these labels or types, in ascending order and without
     /// duplicates.
-    pub fn about(&self, entities: impl Iterator<Item = EntityKind>) -> Numbers {
+    pub fn covering(&self, entities: impl Iterator<Item = EntityKind>) -> Numbers {
         let mut found = Numbers::new();
         if self.by_number.is_empty() {
             return found;
@@ -100,21 +100,21 @@ impl<T: Covers> SchemaCatalog<T> {
 
     /// Adds an index or a constraint. `number` must be above all that are in use, which keeps the lists in
     /// `by_entity` in ascending order.
-    pub fn insert(&mut self, number: u32, one: T) {
-        for entity in one.entities() {
+    pub fn insert(&mut self, number: u32, entry: T) {
+        for entity in entry.entities() {
             let numbers = self.by_entity.entry(entity).or_default();
             if numbers.last() != Some(&number) {
                 numbers.push(number);
             }
         }
-        self.by_name.insert(Arc::clone(one.name()), number);
-        self.by_number.insert(number, Arc::new(one));
+        self.by_name.insert(Arc::clone(entry.name()), number);
+        self.by_number.insert(number, Arc::new(entry));
     }
 
     pub fn remove(&mut self, number: u32) -> Option<Arc<T>> {
-        let one = self.by_number.remove(&number)?;
-        self.by_name.remove(one.name());
-        for entity in one.entities() {
+        let entry = self.by_number.remove(&number)?;
+        self.by_name.remove(entry.name());
+        for entity in entry.entities() {
             if let Some(numbers) = self.by_entity.get_mut(&entity) {
                 numbers.retain(|other| *other != number);
                 if numbers.is_empty() {
@@ -122,7 +122,7 @@ impl<T: Covers> SchemaCatalog<T> {
                 }
             }
         }
-        Some(one)
+        Some(entry)
     }
 }
 
@@ -146,8 +146,8 @@ mod tests {
 
     #[test]
     fn each_is_found_by_name_and_by_every_label_until_it_is_removed() {
-        let about = |all: &SchemaCatalog<One>, labels: &[u16]| {
-            all.about(labels.iter().map(|label| EntityKind::Node(LabelId(*label)))).to_vec()
+        let covering = |all: &SchemaCatalog<One>, labels: &[u16]| {
+            all.covering(labels.iter().map(|label| EntityKind::Node(LabelId(*label)))).to_vec()
         };
         let mut all = SchemaCatalog::default();
         for (number, labels) in [vec![1], vec![1, 2, 1], vec![3]].into_iter().enumerate() {
@@ -155,12 +155,12 @@ mod tests {
         }
         let before = all.clone();
         assert_eq!(
-            (about(&all, &[2, 1]), about(&all, &[3]), about(&all, &[4])),
+            (covering(&all, &[2, 1]), covering(&all, &[3]), covering(&all, &[4])),
             (vec![0, 1], vec![2], vec![])
         );
-        assert_eq!(all.named("1").map(|one| one.1.len()), Some(3));
+        assert_eq!(all.named("1").map(|entry| entry.1.len()), Some(3));
         assert!(all.remove(1).is_some() && all.remove(1).is_none() && all.named("1").is_none());
-        assert_eq!((about(&all, &[2, 1]), about(&all, &[2]), all.next_number()), (vec![0], vec![], 3));
-        assert_eq!(about(&before, &[2]), [1], "an older version keeps what it had");
+        assert_eq!((covering(&all, &[2, 1]), covering(&all, &[2]), all.next_number()), (vec![0], vec![], 3));
+        assert_eq!(covering(&before, &[2]), [1], "older versions are unchanged");
     }
 }

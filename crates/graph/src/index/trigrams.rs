@@ -15,7 +15,7 @@ const LONG: u32 = 1 << 24;
 /// A search uses at most this many lists. More would exclude few further candidates.
 const LISTS_MAX: usize = 8;
 /// Skipping this many entries costs about as much as a search from the root of the set.
-const PASSED_MAX: usize = 32;
+const LINEAR_SKIP_MAX: usize = 32;
 /// A build reports its progress after sorting this many entries.
 const SORT_STEP_ENTRIES: usize = 1 << 16;
 
@@ -104,7 +104,7 @@ impl Trigrams {
         ids.retain(|id| {
             let wanted = entry(trigram, *id);
             if next.is_some_and(|next| next < wanted) {
-                next = rest.by_ref().take(PASSED_MAX).find(|entry| *entry >= wanted).or_else(|| {
+                next = rest.by_ref().take(LINEAR_SKIP_MAX).find(|entry| *entry >= wanted).or_else(|| {
                     rest = self.entries_from(wanted);
                     rest.next()
                 });

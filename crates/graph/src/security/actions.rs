@@ -148,7 +148,7 @@ mod tests {
     use super::Action::*;
 
     #[test]
-    fn wide_actions_contain_what_their_parts_contain() {
+    fn action_containment_is_transitive() {
         assert!(GraphActions.contains(Traverse) && DbmsActions.contains(SetPasswords));
         assert!(!Traverse.contains(Match) && !Write.contains(Read));
         assert!(!DbmsActions.contains(TerminateTransaction) && !DatabaseActions.contains(StartDatabase));

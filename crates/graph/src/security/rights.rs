@@ -48,13 +48,13 @@ impl Rights {
 
     /// Returns whether the user may do this: a privilege grants it, and none denies it.
     pub fn allow(&self, requirement: &Requirement) -> bool {
-        let mut about =
-            self.privileges.iter().filter(|privilege| is_about(privilege, requirement)).peekable();
-        about.peek().is_some() && about.all(|privilege| !privilege.is_denied)
+        let mut covering =
+            self.privileges.iter().filter(|privilege| applies_to(privilege, requirement)).peekable();
+        covering.peek().is_some() && covering.all(|privilege| !privilege.is_denied)
     }
 
     pub fn deny(&self, requirement: &Requirement) -> bool {
-        self.privileges.iter().any(|privilege| privilege.is_denied && is_about(privilege, requirement))
+        self.privileges.iter().any(|privilege| privilege.is_denied && applies_to(privilege, requirement))
     }
 
     /// Returns whether any privilege grants a change of the data, the names or the schema.
@@ -74,34 +74,36 @@ impl Rights {
             CreateReltype,
             CreatePropertykey,
         ];
-        self.privileges
-            .iter()
-            .any(|one| !one.is_denied && changes.iter().any(|change| one.action.contains(*change)))
+        self.privileges.iter().any(|privilege| {
+            !privilege.is_denied && changes.iter().any(|change| privilege.action.contains(*change))
+        })
     }
 
     /// Returns whether the user may read and write all data: WRITE is granted, and nothing is hidden or denied.
     pub fn may_change_all(&self) -> bool {
-        let mut writes = self
-            .privileges
-            .iter()
-            .filter(|one| Action::Write.contains(one.action) || one.action.contains(Action::Write));
+        let mut writes = self.privileges.iter().filter(|privilege| {
+            Action::Write.contains(privilege.action) || privilege.action.contains(Action::Write)
+        });
         self.read_scope() == ReadScope::Everything
-            && writes.clone().any(|one| one.action.contains(Action::Write))
-            && writes.all(|one| !one.is_denied)
+            && writes.clone().any(|privilege| privilege.action.contains(Action::Write))
+            && writes.all(|privilege| !privilege.is_denied)
     }
 
     /// Yields the labels that decide what the user sees of a node.
     pub fn labels_of_reads(&self) -> impl Iterator<Item = &Arc<str>> {
-        self.privileges.iter().filter_map(|one| match &one.segment {
-            Segment::Nodes(label) if !Action::Write.contains(one.action) => label.as_ref(),
+        self.privileges.iter().filter_map(|privilege| match &privilege.segment {
+            Segment::Nodes(label) if !Action::Write.contains(privilege.action) => label.as_ref(),
             _ => None,
         })
     }
 
     /// Returns whether these rights have every grant of `earlier`, and no additional denials.
     pub fn include(&self, earlier: &Rights) -> bool {
-        earlier.privileges.iter().all(|one| one.is_denied || self.privileges.contains(one))
-            && self.privileges.iter().all(|one| !one.is_denied || earlier.privileges.contains(one))
+        earlier.privileges.iter().all(|privilege| privilege.is_denied || self.privileges.contains(privilege))
+            && self
+                .privileges
+                .iter()
+                .all(|privilege| !privilege.is_denied || earlier.privileges.contains(privilege))
     }
 
     /// Returns what the user may see and change in a graph with these names.
@@ -146,7 +148,7 @@ fn matches_glob(pattern: &str, name: &str) -> bool {
 }
 
 /// Returns whether a privilege covers the requirement, whether it grants or denies it.
-fn is_about(privilege: &Privilege, requirement: &Requirement) -> bool {
+fn applies_to(privilege: &Privilege, requirement: &Requirement) -> bool {
     privilege.action.contains(requirement.action)
         && match &privilege.segment {
             Segment::All => true,

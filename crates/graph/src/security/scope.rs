@@ -114,9 +114,9 @@ impl<T: Copy + Ord> PropertyScope<T> {
 
     /// Returns whether the action is allowed for this property of an entity with these labels, or of this type.
     pub(crate) fn allows(&self, names: &[T], key: KeyId) -> bool {
-        let Some(one) = self.by_key.get(&key) else { return self.all.allows_any(names) };
-        let is_denied = self.all.denied.has_any(names) || one.denied.has_any(names);
-        !is_denied && (self.all.granted.has_any(names) || one.granted.has_any(names))
+        let Some(scope) = self.by_key.get(&key) else { return self.all.allows_any(names) };
+        let is_denied = self.all.denied.has_any(names) || scope.denied.has_any(names);
+        !is_denied && (self.all.granted.has_any(names) || scope.granted.has_any(names))
     }
 
     /// Returns whether the action could be allowed on this property for any entity.

@@ -5,7 +5,7 @@
 use triomphe::Arc;
 
 use super::prefetch::Counted;
-use super::slots::{SLOTS, clear, item, room_for, slots_of};
+use super::slots::{SLOTS, clear, get_or_insert, item, slots_of};
 use crate::{FloatList, KeyId, Value, ValueRef};
 
 #[derive(Clone)]
@@ -135,23 +135,25 @@ impl PropertyColumn {
         let present = self.present;
         match (&mut self.values, value) {
             (Values::Integers(all), Value::Integer(number)) => {
-                *room_for::<SLOTS, _>(all, present, slot) = number
+                *get_or_insert::<SLOTS, _>(all, present, slot) = number
             }
-            (Values::Floats(all), Value::Float(number)) => *room_for::<SLOTS, _>(all, present, slot) = number,
+            (Values::Floats(all), Value::Float(number)) => {
+                *get_or_insert::<SLOTS, _>(all, present, slot) = number
+            }
             (Values::Strings(all), Value::String(text)) => {
-                *room_for::<SLOTS, _>(all, present, slot) = Some(text)
+                *get_or_insert::<SLOTS, _>(all, present, slot) = Some(text)
             }
             (Values::FloatLists(all), value) if let Some(list) = FloatList::pack(&value) => {
-                *room_for::<SLOTS, _>(all, present, slot) = Some(list);
+                *get_or_insert::<SLOTS, _>(all, present, slot) = Some(list);
             }
-            (Values::Any(all), value) => *room_for::<SLOTS, _>(all, present, slot) = value.into(),
+            (Values::Any(all), value) => *get_or_insert::<SLOTS, _>(all, present, slot) = value.into(),
             (_, value) => {
                 let tagged = |slot| match self.get(slot) {
                     ValueRef::FloatList(list) => Tagged::Packed(Arc::new(list.clone())),
                     other => Tagged::Plain(other.to_value()),
                 };
                 let mut all = slots_of(present).map(tagged).collect();
-                *room_for::<SLOTS, _>(&mut all, present, slot) = value.into();
+                *get_or_insert::<SLOTS, _>(&mut all, present, slot) = value.into();
                 self.values = Values::Any(all);
             }
         }

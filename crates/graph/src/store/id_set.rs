@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn scans_go_on_where_they_stopped() {
+    fn scans_resume_where_they_stopped() {
         let mut set = IdSet::default();
         let ids = [0, 1, 63, 64, 100, 9_999, 1_000_000];
         for id in ids {

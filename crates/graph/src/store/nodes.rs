@@ -7,7 +7,7 @@ use triomphe::Arc;
 use super::pages::Pages;
 use super::prefetch::{Counted, prefetch};
 use super::record::NodeRecord;
-use super::slots::{SLOTS, clear, item, place, room_for, slots_of};
+use super::slots::{SLOTS, clear, get_or_insert, item, locate, slots_of};
 
 #[derive(Clone, Default)]
 pub(crate) struct Nodes {
@@ -43,35 +43,35 @@ impl Nodes {
     /// Returns the record of a node that exists.
     #[inline]
     pub(crate) fn get(&self, id: u64) -> Option<&NodeRecord> {
-        let (page, slot) = place(id);
+        let (page, slot) = locate(id);
         self.pages.get(page).filter(|page| page.alive >> slot & 1 == 1).map(|page| page.record(slot))
     }
 
     /// Prefetches what `get` reads first.
     #[inline]
     pub(crate) fn prefetch(&self, id: u64) {
-        if let Some(page) = self.pages.get(place(id).0) {
+        if let Some(page) = self.pages.get(locate(id).0) {
             prefetch(page);
         }
     }
 
     /// Adds a node, or replaces its record.
     pub(crate) fn set(&mut self, id: u64, record: NodeRecord) {
-        let (page, slot) = place(id);
+        let (page, slot) = locate(id);
         let page = self.pages.get_mut(page);
         if page.alive & !(1 << slot) == 0 {
             (page.common, page.each) = (record, None);
         } else if page.each.is_some() || page.common != record {
             let each =
                 page.each.get_or_insert_with(|| slots_of(page.alive).map(|_| page.common.clone()).collect());
-            *room_for::<SLOTS, _>(each, page.alive, slot) = record;
+            *get_or_insert::<SLOTS, _>(each, page.alive, slot) = record;
         }
         page.alive |= 1 << slot;
     }
 
     /// Removes a node that exists.
     pub(crate) fn delete(&mut self, id: u64) {
-        let (number, slot) = place(id);
+        let (number, slot) = locate(id);
         let page = self.pages.get_mut(number);
         if let Some(each) = &mut page.each {
             clear::<SLOTS, _>(each, page.alive, slot);

@@ -11,7 +11,7 @@
 use triomphe::Arc;
 
 use super::prefetch::{Counted, prefetch_counts};
-use super::slots::{clear, item, room_for, slots_of};
+use super::slots::{clear, get_or_insert, item, slots_of};
 
 /// Each level of the tree uses this many bits of an index.
 const BITS: u32 = 5;
@@ -60,7 +60,7 @@ impl<T> Drop for Children<T> {
 
 /// Returns a slice for writing. A slice that another version shares is copied first.
 #[inline]
-pub(crate) fn own_slice<T: Clone + Counted>(slice: &mut Arc<[T]>) -> &mut [T] {
+pub(crate) fn make_slice_mut<T: Clone + Counted>(slice: &mut Arc<[T]>) -> &mut [T] {
     if !slice.is_unique() {
         prefetch_counts(slice);
         *slice = slice.iter().cloned().collect();
@@ -118,7 +118,7 @@ impl<T: Clone + Default + Counted> Pages<T> {
                 Pages::Inner { shift, children, .. } => tree = &mut own(children).0[slot_at(index, *shift)],
                 Pages::Leaf { present, items, .. } => {
                     let before = std::mem::replace(present, *present | 1 << slot);
-                    return room_for::<FAN_OUT, T>(items, before.into(), slot);
+                    return get_or_insert::<FAN_OUT, T>(items, before.into(), slot);
                 }
             }
         }

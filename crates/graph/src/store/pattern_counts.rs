@@ -12,19 +12,19 @@ pub(crate) type PatternKey = (LabelId, Direction, Option<TypeId>);
 
 #[derive(Clone, Default)]
 pub(crate) struct PatternCounts {
-    by_label: Pages<OfLabel>,
+    by_label: Pages<LabelCounts>,
     /// The number of pairs of a label and a type that occur together.
     pub(crate) pairs: u64,
 }
 
 /// The counts of one label. Each array is indexed by direction.
 #[derive(Clone, Default)]
-struct OfLabel {
+struct LabelCounts {
     total: [u64; 2],
     by_type: Pages<[u64; 2]>,
 }
 
-impl Counted for OfLabel {}
+impl Counted for LabelCounts {}
 
 impl PatternCounts {
     pub(crate) fn get(&self, (label, direction, type_id): PatternKey) -> u64 {
@@ -36,7 +36,7 @@ impl PatternCounts {
     }
 
     pub(crate) fn add(&mut self, label: LabelId, direction: Direction, type_id: TypeId, change: i64) {
-        let OfLabel { total, by_type } = self.by_label.get_mut(u64::from(label.0));
+        let LabelCounts { total, by_type } = self.by_label.get_mut(u64::from(label.0));
         let of_type = by_type.get_mut(u64::from(type_id.0));
         self.pairs += u64::from(*of_type == [0; 2]);
         for counts in [total, &mut *of_type] {

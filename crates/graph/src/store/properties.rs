@@ -7,9 +7,9 @@
 use triomphe::Arc;
 
 use super::column::PropertyColumn;
-use super::pages::{Pages, own_slice};
+use super::pages::{Pages, make_slice_mut};
 use super::record::PropertyList;
-use super::slots::{place, slots_of};
+use super::slots::{locate, slots_of};
 use crate::compare::identical;
 use crate::{FloatList, KeyId, Value, ValueRef};
 
@@ -66,7 +66,7 @@ impl PropertyStore {
 
     #[inline]
     pub(crate) fn get(&self, id: u64, key: KeyId) -> ValueRef<'_> {
-        let (page, slot) = place(id);
+        let (page, slot) = locate(id);
         let columns = self.columns(page);
         position(columns, key).map_or(ValueRef::Null, |at| columns[at].get(slot))
     }
@@ -80,7 +80,7 @@ impl PropertyStore {
     /// Like [`Self::of`], without copying or unpacking the values.
     #[inline]
     pub(crate) fn borrowed(&self, id: u64) -> impl Iterator<Item = (KeyId, ValueRef<'_>)> {
-        let (page, slot) = place(id);
+        let (page, slot) = locate(id);
         let own = self.columns(page).iter().filter(move |column| column.has(slot));
         own.map(move |column| (column.key, column.get(slot)))
     }
@@ -119,9 +119,9 @@ impl PropertyStore {
         if properties.len() == 0 {
             return;
         }
-        let (page, slot) = place(id);
+        let (page, slot) = locate(id);
         let page = self.pages.get_mut(page);
-        let columns = page.as_mut().map(own_slice).unwrap_or_default();
+        let columns = page.as_mut().map(make_slice_mut).unwrap_or_default();
         let (mut new, is_single) = (Vec::new(), properties.len() == 1);
         for (key, value) in properties {
             match position(columns, key) {
@@ -141,16 +141,17 @@ impl PropertyStore {
 
     /// Removes one property of an entity, or all of them if `key` is None.
     pub(crate) fn remove(&mut self, id: u64, key: Option<KeyId>) {
-        let (number, slot) = place(id);
+        let (number, slot) = locate(id);
         let columns = self.columns(number);
-        let meant = key.map_or(0..columns.len(), |key| position(columns, key).map_or(0..0, |at| at..at + 1));
-        if !columns[meant.clone()].iter().any(|column| column.has(slot)) {
+        let selected =
+            key.map_or(0..columns.len(), |key| position(columns, key).map_or(0..0, |at| at..at + 1));
+        if !columns[selected.clone()].iter().any(|column| column.has(slot)) {
             return;
         }
         let page = self.pages.get_mut(number);
-        let columns = page.as_mut().map(own_slice).unwrap_or_default();
+        let columns = page.as_mut().map(make_slice_mut).unwrap_or_default();
         let mut has_emptied = false;
-        for column in columns[meant.clone()].iter_mut().filter(|column| column.has(slot)) {
+        for column in columns[selected.clone()].iter_mut().filter(|column| column.has(slot)) {
             column.remove(slot);
             has_emptied |= column.len() == 0;
         }
@@ -159,8 +160,8 @@ impl PropertyStore {
         }
         let spares_max = 2 * (columns.len() / COLUMNS_PER_SPARE);
         if key.is_some() && columns.iter().rev().take(spares_max).any(|column| column.len() > 0) {
-            columns[meant.start] = PropertyColumn::spare();
-            return columns[meant.start..].rotate_left(1);
+            columns[selected.start] = PropertyColumn::spare();
+            return columns[selected.start..].rotate_left(1);
         }
         *page = new_page(columns.iter().cloned());
         if page.is_none() {

@@ -99,18 +99,18 @@ impl IdPair {
     }
 }
 
-/// One relationship of a node, as the adjacency stores it. Entries are ordered by neighbour, then by
+/// One relationship of a node, as the adjacency stores it. Entries are ordered by neighbor, then by
 /// relationship.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Adjacent(IdPair);
 
 impl Adjacent {
     #[inline]
-    pub(crate) fn new(neighbour: NodeId, relationship: RelationshipId) -> Self {
-        Adjacent(IdPair::new(neighbour.0, relationship.0))
+    pub(crate) fn new(neighbor: NodeId, relationship: RelationshipId) -> Self {
+        Adjacent(IdPair::new(neighbor.0, relationship.0))
     }
     #[inline]
-    pub fn neighbour(self) -> NodeId {
+    pub fn neighbor(self) -> NodeId {
         NodeId(self.0.first())
     }
     #[inline]

@@ -5,7 +5,7 @@ use triomphe::Arc;
 use super::pages::Pages;
 use super::prefetch::Counted;
 use super::record::IdPair;
-use super::slots::{SLOTS, clear, item, place, room_for, slots_of};
+use super::slots::{SLOTS, clear, get_or_insert, item, locate, slots_of};
 use crate::{NodeId, RelationshipEnds, TypeId};
 
 #[derive(Clone, Default)]
@@ -52,7 +52,7 @@ impl RelationshipPage {
 impl Relationships {
     #[inline]
     pub(crate) fn get(&self, id: u64) -> Option<RelationshipEnds> {
-        let (number, slot) = place(id);
+        let (number, slot) = locate(id);
         self.pages
             .get(number)?
             .as_ref()
@@ -61,20 +61,20 @@ impl Relationships {
     }
 
     pub(crate) fn insert(&mut self, id: u64, ends: RelationshipEnds) {
-        let (number, slot) = place(id);
+        let (number, slot) = locate(id);
         let record =
             PackedRelationship { nodes: IdPair::new(ends.start.0, ends.end.0), type_id: ends.type_id.0 };
         let page = self
             .pages
             .get_mut(number)
             .get_or_insert_with(|| RelationshipPage { alive: 1 << slot, records: Arc::from_iter([record]) });
-        *room_for::<SLOTS, _>(&mut page.records, page.alive, slot) = record;
+        *get_or_insert::<SLOTS, _>(&mut page.records, page.alive, slot) = record;
         page.alive |= 1 << slot;
     }
 
     /// Removes a relationship that exists.
     pub(crate) fn delete(&mut self, id: u64) {
-        let (number, slot) = place(id);
+        let (number, slot) = locate(id);
         match self.pages.get_mut(number) {
             Some(page) if page.alive != 1 << slot => {
                 clear::<SLOTS, _>(&mut page.records, page.alive, slot);

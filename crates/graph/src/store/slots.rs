@@ -6,7 +6,7 @@
 
 use triomphe::Arc;
 
-use super::pages::own_slice;
+use super::pages::make_slice_mut;
 use super::prefetch::Counted;
 
 /// The number of entities in a page, which is the number of bits in a mask.
@@ -14,7 +14,7 @@ pub(crate) const SLOTS: usize = 64;
 
 /// Returns the number of an id's page, and its slot in that page.
 #[inline]
-pub(crate) fn place(id: u64) -> (u64, usize) {
+pub(crate) fn locate(id: u64) -> (u64, usize) {
     (id / SLOTS as u64, id as usize % SLOTS)
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn item<const N: usize, T>(all: &[T], present: u64, slot: usize) -> &
 
 /// Returns a slot's item for writing, inserting the default if it is vacant.
 #[inline]
-pub(crate) fn room_for<const N: usize, T: Clone + Default + Counted>(
+pub(crate) fn get_or_insert<const N: usize, T: Clone + Default + Counted>(
     all: &mut Arc<[T]>,
     present: u64,
     slot: usize,
@@ -65,7 +65,7 @@ pub(crate) fn room_for<const N: usize, T: Clone + Default + Counted>(
         open_slot::<N, T>(all, present, slot);
     }
     let at = if all.len() == N { slot } else { rank(present, slot) };
-    &mut own_slice(all)[at]
+    &mut make_slice_mut(all)[at]
 }
 
 fn open_slot<const N: usize, T: Clone + Default + Counted>(all: &mut Arc<[T]>, present: u64, slot: usize) {
@@ -74,7 +74,7 @@ fn open_slot<const N: usize, T: Clone + Default + Counted>(all: &mut Arc<[T]>, p
         resize::<N, T>(all, present, N.min(2 * len));
     }
     if all.len() < N && present >> slot != 0 {
-        own_slice(all)[rank(present, slot)..=len].rotate_right(1);
+        make_slice_mut(all)[rank(present, slot)..=len].rotate_right(1);
     }
 }
 
@@ -84,10 +84,10 @@ pub(crate) fn clear<const N: usize, T: Clone + Default + Counted>(
     present: u64,
     slot: usize,
 ) {
-    *room_for::<N, T>(all, present, slot) = T::default();
+    *get_or_insert::<N, T>(all, present, slot) = T::default();
     let rest = present.count_ones() as usize - 1;
     if all.len() < N {
-        own_slice(all)[rank(present, slot)..=rest].rotate_left(1);
+        make_slice_mut(all)[rank(present, slot)..=rest].rotate_left(1);
     }
     if (1..=all.len() / 4).contains(&rest) {
         resize::<N, T>(all, present & !(1 << slot), rest);
@@ -96,7 +96,7 @@ pub(crate) fn clear<const N: usize, T: Clone + Default + Counted>(
 
 fn resize<const N: usize, T: Clone + Default + Counted>(all: &mut Arc<[T]>, present: u64, len: usize) {
     let mut resized: Arc<[T]> = (0..len).map(|_| T::default()).collect();
-    let (old, new) = (own_slice(all), own_slice(&mut resized));
+    let (old, new) = (make_slice_mut(all), make_slice_mut(&mut resized));
     for (rank, slot) in slots_of(present).enumerate() {
         let [from, to] = [old.len(), len].map(|len| if len == N { slot } else { rank });
         new[to] = std::mem::take(&mut old[from]);

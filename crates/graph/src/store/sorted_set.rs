@@ -109,20 +109,20 @@ fn count_before<T>(items: &[T], is_before: impl Fn(&T) -> bool) -> usize {
 /// Like `count_before`, but at the right edge of the tree it tries the last item first, because keys often
 /// ascend.
 #[inline]
-fn place_for<T>(items: &[T], is_last: bool, is_before: impl Fn(&T) -> bool) -> usize {
+fn insertion_point<T>(items: &[T], is_last: bool, is_before: impl Fn(&T) -> bool) -> usize {
     if is_last && items.last().is_some_and(&is_before) { items.len() } else { count_before(items, is_before) }
 }
 
 impl<T: Ord + Clone + Default, const N: usize> InnerNode<T, N> {
-    /// Drops a child that is empty, and joins a leaf with its neighbour if both together are at most half full.
-    fn tidy(&mut self, at: usize) {
+    /// Drops a child that is empty, and joins a leaf with its neighbor if both together are at most half full.
+    fn compact_child(&mut self, at: usize) {
         let right = at.max(1);
         let gone = if matches!(self.children.items[at], Tree::Empty) {
             at
-        } else if let [Tree::Leaf(one), Tree::Leaf(other)] = &mut self.children.items[right - 1..=right]
-            && one.len + other.len <= N / 2
+        } else if let [Tree::Leaf(lhs), Tree::Leaf(rhs)] = &mut self.children.items[right - 1..=right]
+            && lhs.len + rhs.len <= N / 2
         {
-            *one = Arc::new(Row::new(one.all().iter().chain(other.all()).cloned()));
+            *lhs = Arc::new(Row::new(lhs.all().iter().chain(rhs.all()).cloned()));
             right
         } else {
             return;
@@ -143,7 +143,7 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
         (bounds.items[0].clone(), Tree::Inner(Arc::new(InnerNode { bounds, children })))
     }
 
-    /// Returns the new right neighbour with its lower bound if the node was split.
+    /// Returns the new right neighbor with its lower bound if the node was split.
     fn insert(&mut self, item: T, is_last: bool) -> Option<(T, Self)> {
         match self {
             Tree::Empty => {
@@ -151,13 +151,13 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
                 None
             }
             Tree::Leaf(row) => {
-                let at = place_for(row.all(), is_last, |other| *other < item);
+                let at = insertion_point(row.all(), is_last, |other| *other < item);
                 assert!(row.all().get(at) != Some(&item), "an entry was added to an index twice");
                 own(row).insert_or_split(at, item, is_last).map(Self::leaf)
             }
             Tree::Inner(inner) => {
                 let InnerNode { bounds, children } = own(inner);
-                let at = place_for(&bounds.all()[1..], is_last, |bound| *bound <= item);
+                let at = insertion_point(&bounds.all()[1..], is_last, |bound| *bound <= item);
                 let (bound, child) = children.items[at].insert(item, is_last && at + 1 == bounds.len)?;
                 let bounds = bounds.insert_or_split(at + 1, bound, is_last);
                 let children = children.insert_or_split(at + 1, child, is_last);
@@ -180,7 +180,7 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
                 if !inner.children.items[at].remove(item) {
                     return false;
                 }
-                inner.tidy(at);
+                inner.compact_child(at);
                 inner.children.len
             }
         };
@@ -224,8 +224,8 @@ impl<T: Ord + Clone + Default, const N: usize> SortedSet<T, N> {
         while level.len() > 1 {
             let parents = level.chunks(N).map(|all| {
                 Tree::inner(
-                    Row::new(all.iter().map(|one| one.0.clone())),
-                    Row::new(all.iter().map(|one| one.1.clone())),
+                    Row::new(all.iter().map(|entry| entry.0.clone())),
+                    Row::new(all.iter().map(|entry| entry.1.clone())),
                 )
             });
             level = parents.collect();
@@ -347,7 +347,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_version_agrees_with_a_set_of_the_standard_library(
+        fn every_version_agrees_with_a_btree_set(
             first in prop::collection::btree_set(0..600_u16, 0..300),
             runs in prop::collection::vec((0..700_u16, 1..60_u16, any::<bool>()), 0..80),
         ) {

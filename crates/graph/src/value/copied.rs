@@ -43,7 +43,9 @@ impl Copied {
     pub fn element_id(&self) -> Option<String> {
         match self {
             Copied::Node(node) => Some(format!("4:{}:{}", node.graph, node.id)),
-            Copied::Relationship(one) => Some(format!("5:{}:{}", one.graph, one.id)),
+            Copied::Relationship(relationship) => {
+                Some(format!("5:{}:{}", relationship.graph, relationship.id))
+            }
             Copied::Path(_) => None,
         }
     }
@@ -52,7 +54,7 @@ impl Copied {
     pub fn id(&self) -> Option<i64> {
         match self {
             Copied::Node(node) => Some(node.id),
-            Copied::Relationship(one) => Some(one.id),
+            Copied::Relationship(relationship) => Some(relationship.id),
             Copied::Path(_) => None,
         }
     }
@@ -61,7 +63,7 @@ impl Copied {
     pub fn properties(&self) -> Option<&Arc<Map>> {
         match self {
             Copied::Node(node) => Some(&node.properties),
-            Copied::Relationship(one) => Some(&one.properties),
+            Copied::Relationship(relationship) => Some(&relationship.properties),
             Copied::Path(_) => None,
         }
     }
@@ -70,7 +72,7 @@ impl Copied {
     pub fn names(&self) -> impl Iterator<Item = &Arc<str>> {
         let names = match self {
             Copied::Node(node) => &node.labels[..],
-            Copied::Relationship(one) => std::slice::from_ref(&one.type_name),
+            Copied::Relationship(relationship) => std::slice::from_ref(&relationship.type_name),
             Copied::Path(_) => &[],
         };
         names.iter()
@@ -78,14 +80,14 @@ impl Copied {
 
     /// Returns whether a node has this label, or a relationship this type.
     pub fn has_label(&self, name: &str) -> bool {
-        self.names().any(|one| **one == *name)
+        self.names().any(|label| **label == *name)
     }
 
     /// Returns the identifying graph and ids.
     pub(crate) fn identity(&self) -> (&str, Vec<i64>) {
         match self {
             Copied::Node(node) => (&node.graph, vec![node.id]),
-            Copied::Relationship(one) => (&one.graph, vec![one.id]),
+            Copied::Relationship(relationship) => (&relationship.graph, vec![relationship.id]),
             Copied::Path(parts) => {
                 let graph = parts.first().map_or("", |first| first.identity().0);
                 (graph, parts.iter().filter_map(|part| part.id()).collect())

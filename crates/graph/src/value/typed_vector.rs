@@ -53,7 +53,7 @@ impl CoordinateType {
     }
 
     pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.name() == name)
+        Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
     pub fn width_bytes(self) -> usize {
@@ -125,7 +125,9 @@ impl TypedVector {
 
     /// Yields the coordinates exactly, as integers or as floats.
     pub fn coordinates(&self) -> impl Iterator<Item = Value> {
-        self.bytes.chunks_exact(self.coordinate_type.width_bytes()).map(|one| self.coordinate_type.read(one))
+        self.bytes
+            .chunks_exact(self.coordinate_type.width_bytes())
+            .map(|bytes| self.coordinate_type.read(bytes))
     }
 
     pub fn floats(&self) -> impl Iterator<Item = f64> {

@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_of_its_type_and_null_of_all_that_allow_it() {
+    fn values_match_their_type_and_null_matches_nullable_types() {
         assert!(is(Value::Integer(1), "INTEGER"));
         assert!(!is(Value::Integer(1), "FLOAT"));
         assert!(is(Value::Integer(1), "FLOAT | INTEGER NOT NULL"));
@@ -210,6 +210,6 @@ mod tests {
         assert!(!is(list(), "LIST<INTEGER NOT NULL>"));
         assert!(is(Value::from(Vec::<Value>::new()), "LIST<NOTHING>"));
         assert!(is(Value::from(vec![list()]), "LIST<LIST<INTEGER | STRING> NOT NULL> NOT NULL"));
-        assert!(ValueType::parse("LIST<INTEGR>").is_none(), "an unknown name is no type");
+        assert!(ValueType::parse("LIST<INTEGR>").is_none(), "an unknown name is not a type");
     }
 }

@@ -13,7 +13,7 @@ use super::options::RelationshipFilter;
 use crate::native::{Opened, failed, rows};
 
 /// The best known path to a node: its weight, last step and predecessor.
-type Way = (f64, Option<(PathStep, NodeId)>);
+type BestPath = (f64, Option<(PathStep, NodeId)>);
 
 pub fn dijkstra(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [Value::Node(start), Value::Node(end), filter, Value::String(key), default, wanted] = arguments
@@ -24,22 +24,22 @@ pub fn dijkstra(arguments: &[Value], context: &mut dyn ProcedureContext) -> Open
         return Err(failed(context, "`numberOfWantedPaths` can only be 1"));
     }
     let filter = RelationshipFilter::parse(if let Value::String(text) = filter { text } else { "" });
-    let mut ways = FxHashMap::<NodeId, Way>::from_iter([(*start, (0.0, None))]);
+    let mut arrivals = FxHashMap::<NodeId, BestPath>::from_iter([(*start, (0.0, None))]);
     // Nonnegative floats sort like their bit patterns.
     let mut waiting = BinaryHeap::from([Reverse((0.0_f64.to_bits(), *start))]);
     while let Some(Reverse((bits, node))) = waiting.pop() {
         let weight = f64::from_bits(bits);
-        if weight > ways[&node].0 {
+        if weight > arrivals[&node].0 {
             continue;
         }
         if node == *end {
-            return rows(vec![vec![path(*start, node, &ways), Value::Float(weight)]]);
+            return rows(vec![vec![path(*start, node, &arrivals), Value::Float(weight)]]);
         }
         for step in filter.steps(node, context)? {
             context.step()?;
             let sum = weight + weight_of(step.relationship, key, default, context)?;
-            if ways.get(&step.node).is_none_or(|(best, _)| sum < *best) {
-                ways.insert(step.node, (sum, Some((step, node))));
+            if arrivals.get(&step.node).is_none_or(|(best, _)| sum < *best) {
+                arrivals.insert(step.node, (sum, Some((step, node))));
                 waiting.push(Reverse((sum.to_bits(), step.node)));
             }
         }
@@ -68,8 +68,8 @@ fn weight_of(
     }
 }
 
-fn path(start: NodeId, end: NodeId, ways: &FxHashMap<NodeId, Way>) -> Value {
-    let backwards = std::iter::successors(ways[&end].1, |(_, before)| ways[before].1);
+fn path(start: NodeId, end: NodeId, arrivals: &FxHashMap<NodeId, BestPath>) -> Value {
+    let backwards = std::iter::successors(arrivals[&end].1, |(_, before)| arrivals[before].1);
     let mut steps: Vec<_> = backwards.map(|(step, _)| step).collect();
     steps.reverse();
     Value::Path(Arc::new(Path { start, steps }))

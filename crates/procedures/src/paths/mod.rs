@@ -98,7 +98,7 @@ fn subgraph(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
         let side = Side { node: *node, direction: Direction::Outgoing, types: None };
         let steps =
             context.graph_for(Read::Adjacency(side)).adjacency(*node, Direction::Outgoing, None).flatten();
-        let between = steps.filter(|entry| inside.contains(&entry.neighbour()));
+        let between = steps.filter(|entry| inside.contains(&entry.neighbor()));
         relationships.extend(between.map(|entry| Value::Relationship(entry.relationship())));
     }
     let nodes: Vec<_> = nodes.into_iter().map(Value::Node).collect();

@@ -41,12 +41,11 @@ impl RelationshipFilter {
                 let forward = direction == Direction::Outgoing;
                 let entries = graph.adjacency(node, direction, type_id.flatten()).flatten();
                 // A self-loop appears in both directions but is one step.
-                let entries =
-                    entries.filter(|entry| forward || sides.len() == 1 || entry.neighbour() != node);
+                let entries = entries.filter(|entry| forward || sides.len() == 1 || entry.neighbor() != node);
                 steps.extend(entries.map(|entry| PathStep {
                     relationship: entry.relationship(),
                     forward,
-                    node: entry.neighbour(),
+                    node: entry.neighbor(),
                 }));
             }
             context.ensure_memory(0)?;
@@ -113,7 +112,7 @@ const UNIQUENESSES: [(&str, Uniqueness); 7] = [
 /// Whether to return a path and whether to extend it.
 pub struct PathVerdict {
     pub is_result: bool,
-    pub goes_on: bool,
+    pub has_more: bool,
 }
 
 pub struct TraversalOptions {
@@ -210,10 +209,10 @@ impl TraversalOptions {
             ("minLevel", _, Some(count)) => self.depth_min = count.unwrap_or(0),
             ("maxLevel", _, Some(count)) => self.depth_max = count.unwrap_or(usize::MAX),
             ("limit", _, Some(count)) => self.rows_max = count.unwrap_or(usize::MAX),
-            ("beginSequenceAtStart", Value::Boolean(is_so), _) => self.begins_at_start = *is_so,
-            ("filterStartNode", Value::Boolean(is_so), _) => self.filters_start = *is_so,
-            ("bfs", Value::Boolean(is_so), _) => self.is_breadth_first = *is_so,
-            ("optional", Value::Boolean(is_so), _) => self.is_optional = *is_so,
+            ("beginSequenceAtStart", Value::Boolean(flag), _) => self.begins_at_start = *flag,
+            ("filterStartNode", Value::Boolean(flag), _) => self.filters_start = *flag,
+            ("bfs", Value::Boolean(flag), _) => self.is_breadth_first = *flag,
+            ("optional", Value::Boolean(flag), _) => self.is_optional = *flag,
             ("endNodes", ..) => self.ends.extend(nodes_in(value, context)?),
             ("terminatorNodes", ..) => self.terminators.extend(nodes_in(value, context)?),
             ("allowlistNodes" | "whitelistNodes", ..) => self.allowed.extend(nodes_in(value, context)?),
@@ -234,9 +233,9 @@ impl TraversalOptions {
     }
 
     /// Evaluates a path with `depth` relationships that ends at `node`.
-    pub fn judge(&self, graph: &Graph, node: NodeId, depth: usize) -> PathVerdict {
+    pub fn evaluate(&self, graph: &Graph, node: NodeId, depth: usize) -> PathVerdict {
         let (is_free, is_short) = (depth == 0 && !self.filters_start, depth < self.depth_min);
-        let by_labels = self.judge_labels(graph, node, depth);
+        let by_labels = self.evaluate_labels(graph, node, depth);
         let is_named_end = self.ends.contains(&node) || self.terminators.contains(&node);
         let is_allowed = self.allowed.is_empty() || is_named_end || self.allowed.contains(&node);
         let is_entered = is_free || (is_allowed && !self.denied.contains(&node));
@@ -244,22 +243,22 @@ impl TraversalOptions {
         let is_terminator = !is_free && !is_short && self.terminators.contains(&node);
         PathVerdict {
             is_result: by_labels.is_result && is_entered && is_end && !is_short,
-            goes_on: by_labels.goes_on && is_entered && !is_terminator && depth < self.depth_max,
+            has_more: by_labels.has_more && is_entered && !is_terminator && depth < self.depth_max,
         }
     }
 
-    fn judge_labels(&self, graph: &Graph, node: NodeId, depth: usize) -> PathVerdict {
+    fn evaluate_labels(&self, graph: &Graph, node: NodeId, depth: usize) -> PathVerdict {
         let are_ends_named =
-            self.labels.iter().any(|one| !one.ends.is_empty() || !one.terminators.is_empty());
+            self.labels.iter().any(|filter| !filter.ends.is_empty() || !filter.terminators.is_empty());
         if depth == 0 && !(self.filters_start && self.begins_at_start) {
-            return PathVerdict { is_result: !are_ends_named, goes_on: true };
+            return PathVerdict { is_result: !are_ends_named, has_more: true };
         }
         let filter = &self.labels[(depth - usize::from(!self.begins_at_start)) % self.labels.len()];
         let has_label = |name: &String| {
             name == "*" || graph.label(name).is_some_and(|label| graph.has_label(node, label))
         };
         let has = |sets: &LabelSets| sets.iter().any(|names| names.iter().all(has_label));
-        let (is_result, goes_on) = if has(&filter.denied) {
+        let (is_result, has_more) = if has(&filter.denied) {
             (false, false)
         } else if has(&filter.terminators) {
             (true, depth < self.depth_min)
@@ -269,6 +268,6 @@ impl TraversalOptions {
             let is_entered = filter.allowed.is_empty() || has(&filter.allowed);
             (is_entered && !are_ends_named, is_entered)
         };
-        PathVerdict { is_result, goes_on }
+        PathVerdict { is_result, has_more }
     }
 }

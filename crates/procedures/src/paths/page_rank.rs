@@ -49,7 +49,7 @@ fn page_rank(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened 
     }
     context.ensure_memory(scores.len() * 4 * size_of::<Value>())?;
     let mut ranked = Vec::from_iter(scores);
-    ranked.sort_by(|(_, one), (_, other)| other.total_cmp(one));
+    ranked.sort_by(|(_, a), (_, b)| b.total_cmp(a));
     rows(ranked.into_iter().map(|(node, score)| vec![Value::Node(node), Value::Float(score)]).collect())
 }
 

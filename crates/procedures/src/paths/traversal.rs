@@ -97,8 +97,8 @@ impl Traversal {
                 continue;
             }
             let verdict =
-                self.options.judge(context.graph_for(Read::Node(branch.node)), branch.node, branch.depth);
-            if verdict.goes_on {
+                self.options.evaluate(context.graph_for(Read::Node(branch.node)), branch.node, branch.depth);
+            if verdict.has_more {
                 let mut longer = Vec::new();
                 for step in self.options.relationships_at(branch.depth).steps(branch.node, context)? {
                     context.step()?;

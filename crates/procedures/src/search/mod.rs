@@ -22,11 +22,11 @@ fn invalid(message: impl Into<String>) -> ExecError {
     ExecError::argument_error("InvalidArgumentValue", message)
 }
 
-fn failed(why: String) -> ExecError {
+fn failed(reason: String) -> ExecError {
     ExecError {
         code: codes::PROCEDURE_CALL_FAILED,
         gql_status: gql::PROCEDURE_EXECUTION_ERROR,
-        ..invalid(why)
+        ..invalid(reason)
     }
 }
 

@@ -28,7 +28,7 @@ pub fn nodes<'a>(graph: &'a Graph, label: &str) -> impl Iterator<Item = SystemNo
         let properties =
             graph.node_properties(id).map(|(key, value)| (Arc::clone(graph.property_key_name(key)), value));
         let roles = graph.adjacency(id, Direction::Outgoing, None).flatten();
-        let roles = roles.filter_map(|to| string(&graph.node_property(to.neighbour(), name_key?)));
+        let roles = roles.filter_map(|to| string(&graph.node_property(to.neighbor(), name_key?)));
         SystemNode { properties: Map::from_pairs(properties), roles: roles.collect() }
     })
 }

@@ -159,7 +159,7 @@ impl ForwardConnection {
             self.client.send_run_within(&mut self.request_memory, query, parameters, options.as_ref());
         if self.request_memory.is_exhausted() {
             self.request_memory.release();
-            return Err(ForwardError::Invalid(of_execution(&self.memory.refusal(), false)));
+            return Err(ForwardError::Invalid(of_execution(&self.memory.rejection(), false)));
         }
         written.map_err(invalid)?;
         self.owed.push_back(Owed::Run);
@@ -197,7 +197,9 @@ impl ForwardConnection {
             let response =
                 answer(self.client.response_within(may_hold), &mut self.leader, self.key.node).await;
             let response = response.map_err(|error| match error {
-                ClientError::NoMemory => ForwardError::NoMemory(of_execution(&self.memory.refusal(), false)),
+                ClientError::NoMemory => {
+                    ForwardError::NoMemory(of_execution(&self.memory.rejection(), false))
+                }
                 error => ForwardError::Lost(error.to_string()),
             });
             match response? {

@@ -21,7 +21,7 @@ use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::scoped_task;
 use samyama_base::watch;
 use samyama_bolt::Version;
-use samyama_bolt::client::{ClientError, Introduction};
+use samyama_bolt::client::{ClientError, ClientOptions};
 use samyama_raft::network::PeerStream;
 use samyama_raft::{MemberId, RaftProcess};
 use tokio::runtime::Handle;
@@ -111,7 +111,7 @@ impl Forwarder {
         let Some(raft) = &self.raft else {
             return Err(ForwardError::Lost("an in-memory database has no other members".into()));
         };
-        let introduction = Introduction {
+        let introduction = ClientOptions {
             versions: vec![version],
             user_agent: Arc::from("samyama-forward"),
             utc_patch: utc_datetimes,
@@ -121,10 +121,10 @@ impl Forwarder {
             .await
         {
             Ok(mut client) => {
-                client.set_silence_max(FORWARD_SILENCE_MAX);
+                client.set_read_timeout(FORWARD_SILENCE_MAX);
                 Ok(ForwardConnection::new(client, key, bookmark_prefix, leader, memory))
             }
-            Err(ClientError::Refused(failure)) => Err(ForwardError::Answered(failure)),
+            Err(ClientError::Rejected(failure)) => Err(ForwardError::Answered(failure)),
             Err(error) => Err(ForwardError::Lost(error.to_string())),
         }
     }
@@ -135,7 +135,7 @@ impl Forwarder {
         raft: RaftProcess,
         node: MemberId,
         memory: &TenantMemory,
-        introduction: Introduction,
+        introduction: ClientOptions,
     ) -> Result<PeerClient, ClientError> {
         let new_queue = || Arc::new(Semaphore::new(FORWARD_CONNECTS_MAX));
         let queue = Arc::clone(

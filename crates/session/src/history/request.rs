@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use samyama_api::Failure;
 use samyama_base::clock::microseconds;
-use samyama_exec::expression::functions::temporal_of_text;
+use samyama_exec::expression::functions::parse_temporal;
 use samyama_graph::{Map, Value};
 
 use super::cursor::Cursor;
@@ -37,7 +37,7 @@ impl Moment {
                 text.parse().ok().map(Self::Transaction)
             }
             Value::String(text) if text.split_once('T')?.1.contains(['Z', '+', '-', '[']) => {
-                Self::of(&temporal_of_text("datetime", text, None).ok()?)
+                Self::of(&parse_temporal("datetime", text, None).ok()?)
             }
             _ => None,
         }

@@ -74,7 +74,7 @@ impl TenantMemory {
     /// # Errors
     /// The tenant would hold more than its share.
     pub fn charge(self: &Arc<Self>, bytes: usize) -> Result<Charge, ExecError> {
-        self.try_charge(bytes).ok_or_else(|| self.refusal())
+        self.try_charge(bytes).ok_or_else(|| self.rejection())
     }
 
     /// Does the same as [`TenantMemory::charge`] for memory that the caller can do without.
@@ -270,9 +270,9 @@ impl SharedMemory for TenantMemory {
         memory.measure_headroom() > least
     }
 
-    fn refusal(&self) -> ExecError {
+    fn rejection(&self) -> ExecError {
         self.shares.memory.note_refusal();
-        let mut error = ExecError::shared_memory_used(self.shares.memory.bytes_max);
+        let mut error = ExecError::shared_memory_exhausted(self.shares.memory.bytes_max);
         error.message.extend(self.tenant.describe_shares());
         error
     }

@@ -133,8 +133,8 @@ impl<'a> ColumnAggregate<'a> {
                 }
             }
             (States::Counts(counts), arguments) => {
-                for (row, group) in
-                    rows.filter(|(row, _)| !arguments.first().is_some_and(|one| one.cell(*row).is_null()))
+                for (row, group) in rows
+                    .filter(|(row, _)| !arguments.first().is_some_and(|column| column.cell(*row).is_null()))
                 {
                     counts[group] = counts[group].saturating_add(weights.map_or(1, |weights| weights[row]));
                 }

@@ -7,7 +7,7 @@ use crate::columns::column::ChunkColumn;
 use crate::columns::keys::KeyTable;
 use crate::columns::steps::{Need, PlanStep};
 use crate::columns::vectorized::VectorizedExpression;
-use crate::columns::{Result, Setting};
+use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
 use crate::plan::{self, AggregateFunction, Operator};
 
@@ -55,22 +55,22 @@ impl<'a> Sink<'a> for Grouping<'a> {
     fn new(
         step: &PlanStep<'a>,
         is_first: bool,
-        setting: Setting<'a>,
+        config: RuntimeConfig<'a>,
         context: &mut Context<'a>,
     ) -> Result<Self> {
         let (key_slots, keys) = match step.operator {
             Operator::Aggregation(o) => {
-                (&o.key_slots, VectorizedExpression::compile_all(&o.keys, setting, context)?)
+                (&o.key_slots, VectorizedExpression::compile_all(&o.keys, config, context)?)
             }
             Operator::Distinct(o) => {
-                (&o.slots, o.slots.iter().map(|slot| VectorizedExpression::slot(*slot, setting)).collect())
+                (&o.slots, o.slots.iter().map(|slot| VectorizedExpression::slot(*slot, config)).collect())
             }
             other => unreachable!("{} does not group rows", other.name()),
         };
         let plans = aggregates_of(step.operator).iter();
         let aggregates = plans.clone().map(|plan| ColumnAggregate::new(plan, is_first)).collect();
         let arguments = plans
-            .map(|plan| VectorizedExpression::compile_all(&plan.arguments, setting, context))
+            .map(|plan| VectorizedExpression::compile_all(&plan.arguments, config, context))
             .collect::<Result<_>>()?;
         let groups = ColumnGroups { keys: KeyTable::default(), aggregates };
         let mut grouping = Grouping { key_slots, keys, arguments, groups };
@@ -84,8 +84,8 @@ impl<'a> Sink<'a> for Grouping<'a> {
     fn need(step: &PlanStep<'a>) -> Need {
         use AggregateFunction as F;
         // Weights lose the order of repeated rows. A list depends on it, and so does a sum of floats.
-        let ignores_order = |one: &plan::Aggregate| {
-            one.distinct || matches!(one.function, F::CountStar | F::Count | F::Min | F::Max)
+        let ignores_order = |aggregate: &plan::Aggregate| {
+            aggregate.distinct || matches!(aggregate.function, F::CountStar | F::Count | F::Min | F::Max)
         };
         let takes_weights = aggregates_of(step.operator).iter().all(ignores_order);
         Need { slots: step.operator.slots_used(), takes_weights, takes_all: true }
@@ -96,8 +96,8 @@ impl<'a> Sink<'a> for Grouping<'a> {
             self.keys.iter_mut().map(|key| key.evaluate(chunk, context)).collect::<Result<_>>()?;
         keys.iter().try_for_each(|key| key.check_short())?;
         let groups = self.groups_of(&Vec::from_iter(keys.iter().map(|key| &**key)), chunk.rows, context)?;
-        for (aggregate, formulas) in self.groups.aggregates.iter_mut().zip(&mut self.arguments) {
-            let arguments = VectorizedExpression::evaluate_all(formulas, chunk, context)?;
+        for (aggregate, compiled_arguments) in self.groups.aggregates.iter_mut().zip(&mut self.arguments) {
+            let arguments = VectorizedExpression::evaluate_all(compiled_arguments, chunk, context)?;
             let plan = aggregate.plan;
             if plan.distinct || matches!(plan.function, AggregateFunction::Min | AggregateFunction::Max) {
                 arguments.iter().try_for_each(ChunkColumn::check_short)?;

@@ -11,7 +11,7 @@ use super::chunk::{Chunk, positions};
 use super::pipeline::{Pipeline, Stage};
 use super::stages::Built;
 use super::steps::{Need, PlanStep};
-use super::{Result, Setting};
+use super::{Result, RuntimeConfig};
 use crate::expression::Context;
 use crate::plan::{Operator, SlotSet};
 
@@ -24,7 +24,7 @@ pub(super) trait Sink<'a>: Sized {
     fn new(
         step: &PlanStep<'a>,
         is_first: bool,
-        setting: Setting<'a>,
+        config: RuntimeConfig<'a>,
         context: &mut Context<'a>,
     ) -> Result<Self>;
 
@@ -54,11 +54,11 @@ struct Collected<'a, S> {
 pub(super) fn stage<'a, S: Sink<'a> + 'a>(
     step: &PlanStep<'a>,
     input: &'a Operator,
-    setting: Setting<'a>,
+    config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
 ) -> Built<'a> {
-    let input = Pipeline::of(input, step.number_of(0), S::need(step), setting, context)?;
-    let work = Some((input, S::new(step, true, setting, context)?));
+    let input = Pipeline::of(input, step.number_of(0), S::need(step), config, context)?;
+    let work = Some((input, S::new(step, true, config, context)?));
     Ok(Box::new(Collected { step: step.clone(), work, result: Chunk::default(), at: 0 }))
 }
 

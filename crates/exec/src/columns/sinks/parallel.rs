@@ -20,7 +20,7 @@ use crate::columns::chunk::{Chunk, positions};
 use crate::columns::column::ChunkColumn;
 use crate::columns::pipeline::Pipeline;
 use crate::columns::steps::{PlanStep, StepRole};
-use crate::columns::{Result, Setting};
+use crate::columns::{Result, RuntimeConfig};
 use crate::expression::statement::ProfileEntry;
 use crate::expression::{Context, Fork};
 use crate::plan::{Operator, Parallelism, SlotSet};
@@ -43,7 +43,7 @@ pub(super) fn fill<'a, S: Sink<'a>>(
     pipeline: &mut Pipeline<'a>,
     context: &mut Context<'a>,
 ) -> Result<()> {
-    let (chunks, stages) = (pipeline.setting.chunks, pipeline.steps.len());
+    let (chunks, stages) = (pipeline.config.chunks, pipeline.steps.len());
     let may_share = context.limits.budget.is_none() && chunks.threads != Parallelism::One;
     let mut input = std::mem::take(&mut pipeline.input);
     let Some(cores) = context.caller.resources.cores.filter(|_| may_share) else {
@@ -92,7 +92,7 @@ fn run<'a, S: Sink<'a>>(
     mut input: VecDeque<Chunk<'a>>,
     context: &mut Context<'a>,
 ) -> Result<()> {
-    let wanted = pipeline.setting.chunks.rows.get();
+    let wanted = pipeline.config.chunks.rows.get();
     while let Some(chunk) = pipeline.next_of(cut..pipeline.steps.len(), &mut input, wanted, context)? {
         context.steps(chunk.rows)?;
         sink.add(&chunk, context)?;
@@ -126,9 +126,9 @@ struct Round<'r, 'a> {
 struct ParallelState<'a, P> {
     fork: Fork<'a>,
     steps: Vec<PlanStep<'a>>,
-    setting: Setting<'a>,
+    config: RuntimeConfig<'a>,
     /// The remaining morsel ranges, one per sink.
-    stretches: Mutex<Vec<Range<usize>>>,
+    spans: Mutex<Vec<Range<usize>>>,
     done: Mutex<Vec<Done<P>>>,
     /// Memory allocated by helpers, to be charged to the statement.
     left_bytes: AtomicIsize,
@@ -148,21 +148,18 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl<P> ParallelState<'_, P> {
-    fn next_morsel(&self, stretch: usize) -> Option<usize> {
-        lock(&self.stretches)[stretch].next()
+    fn next_morsel(&self, span: usize) -> Option<usize> {
+        lock(&self.spans)[span].next()
     }
 
     /// Splits off the second half of the longest range and returns its index.
     fn split(&self) -> Option<usize> {
-        let mut stretches = lock(&self.stretches);
-        let longest = stretches
-            .iter_mut()
-            .max_by_key(|stretch| stretch.len())
-            .filter(|stretch| stretch.start < stretch.end)?;
+        let mut spans = lock(&self.spans);
+        let longest = spans.iter_mut().max_by_key(|span| span.len()).filter(|span| span.start < span.end)?;
         let half = longest.start + longest.len() / 2..longest.end;
         longest.end = half.start;
-        stretches.push(half);
-        Some(stretches.len() - 1)
+        spans.push(half);
+        Some(spans.len() - 1)
     }
 }
 
@@ -184,7 +181,7 @@ impl<'a> Round<'_, 'a> {
     ) -> Result<()> {
         let (began, count, mut at) = (Instant::now(), self.morsels.len(), 0);
         while at < count {
-            let is_large = pipeline.setting.chunks.threads == Parallelism::AtOnce
+            let is_large = pipeline.config.chunks.threads == Parallelism::AtOnce
                 || (began.elapsed() > WORK_MIN / 8
                     && began.elapsed() * (count - at) as u32 > WORK_MIN * at as u32);
             if is_large && let helpers @ 1.. = self.cores.free().min(count - at - 1) {
@@ -216,17 +213,17 @@ impl<'a> Round<'_, 'a> {
         context: &mut Context<'a>,
     ) -> Result<()> {
         let shared = &ParallelState {
-            fork: context.fork(pipeline.setting.graph, helpers + 1),
+            fork: context.fork(pipeline.config.graph, helpers + 1),
             steps: pipeline.steps[self.cut..].to_vec(),
-            setting: pipeline.setting,
-            stretches: Mutex::new(std::iter::once(at..self.morsels.len()).collect()),
+            config: pipeline.config,
+            spans: Mutex::new(std::iter::once(at..self.morsels.len()).collect()),
             done: Mutex::default(),
             left_bytes: AtomicIsize::new(0),
         };
-        let stretches: Vec<usize> = (0..helpers).map_while(|_| shared.split()).collect();
-        let help = |helper: usize| self.help::<S>(Some(stretches[helper]), shared);
+        let spans: Vec<usize> = (0..helpers).map_while(|_| shared.split()).collect();
+        let help = |helper: usize| self.help::<S>(Some(spans[helper]), shared);
         let mut outcome = Ok(());
-        let times = self.cores.share(stretches.len(), &help, &mut || {
+        let times = self.cores.share(spans.len(), &help, &mut || {
             let stop = StopOnDrop(&shared.fork.stop);
             while let Some(morsel) = shared.next_morsel(0) {
                 at = morsel + 1;
@@ -257,14 +254,14 @@ impl<'a> Round<'_, 'a> {
     }
 
     /// Processes ranges until none remain or one fails.
-    fn help<S: Sink<'a>>(&self, mut stretch: Option<usize>, shared: &ParallelState<'a, S::Part>) {
+    fn help<S: Sink<'a>>(&self, mut span: Option<usize>, shared: &ParallelState<'a, S::Part>) {
         untracked(|| {
             let before = balance_bytes();
             let mut context = shared.fork.context();
-            while let Some(own) = stretch
+            while let Some(own) = span
                 && self.fill_part::<S>(own, shared, &mut context).is_ok()
             {
-                stretch = shared.split();
+                span = shared.split();
             }
             drop(context);
             shared.left_bytes.fetch_add(balance_bytes().wrapping_sub(before), Ordering::Relaxed);
@@ -273,14 +270,14 @@ impl<'a> Round<'_, 'a> {
 
     fn fill_part<S: Sink<'a>>(
         &self,
-        stretch: usize,
+        span: usize,
         shared: &ParallelState<'a, S::Part>,
         context: &mut Context<'a>,
     ) -> Result<()> {
-        let mut pipeline = Pipeline::new(shared.steps.clone(), shared.setting, context)?;
-        let mut sink = S::new(self.step, false, shared.setting, context)?;
+        let mut pipeline = Pipeline::new(shared.steps.clone(), shared.config, context)?;
+        let mut sink = S::new(self.step, false, shared.config, context)?;
         let mut morsels = None;
-        while let Some(morsel) = shared.next_morsel(stretch) {
+        while let Some(morsel) = shared.next_morsel(span) {
             run(&mut sink, &mut pipeline, 0, [self.morsels[morsel].clone()].into(), context)?;
             morsels.get_or_insert(morsel..morsel).end += 1;
         }

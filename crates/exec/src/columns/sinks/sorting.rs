@@ -11,30 +11,30 @@ use crate::columns::column::ChunkColumn;
 use crate::columns::stages::count;
 use crate::columns::steps::{Need, PlanStep};
 use crate::columns::vectorized::VectorizedExpression;
-use crate::columns::{Result, Setting};
+use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
 use crate::interruptible::{Checkpoint, interruptibly};
 use crate::plan::{Operator, SlotSet};
 
 pub(in crate::columns) struct Sorting<'a> {
-    formulas: Vec<VectorizedExpression<'a>>,
+    compiled_arguments: Vec<VectorizedExpression<'a>>,
     descending: &'a [bool],
     limit: usize,
     slots: SlotSet,
-    kept: Kept<'a>,
+    kept: SortBuffer<'a>,
     /// At least `limit` rows have a first key that sorts at or before this value.
     bound: Option<Value>,
 }
 
 /// Rows with their sort keys.
-pub(in crate::columns) struct Kept<'a> {
+pub(in crate::columns) struct SortBuffer<'a> {
     rows: Chunk<'a>,
     keys: Vec<ChunkColumn<'a>>,
 }
 
-impl Kept<'_> {
+impl SortBuffer<'_> {
     fn new(slots: SlotSet, keys: usize) -> Self {
-        Kept { rows: Chunk::empty(slots), keys: vec![ChunkColumn::default(); keys] }
+        SortBuffer { rows: Chunk::empty(slots), keys: vec![ChunkColumn::default(); keys] }
     }
 }
 
@@ -92,7 +92,7 @@ impl<'a> Sorting<'a> {
         self.kept.keys.iter_mut().zip(keys).for_each(|(own, key)| append(own, key, &taken));
         context.memory.track()?;
         if self.kept.rows.rows > self.limit.saturating_mul(2) {
-            let all = std::mem::replace(&mut self.kept, Kept::new(self.slots, keys.len()));
+            let all = std::mem::replace(&mut self.kept, SortBuffer::new(self.slots, keys.len()));
             return self.keep(&all.rows, &all.keys, context);
         }
         Ok(())
@@ -100,20 +100,25 @@ impl<'a> Sorting<'a> {
 }
 
 impl<'a> Sink<'a> for Sorting<'a> {
-    type Part = Kept<'a>;
+    type Part = SortBuffer<'a>;
 
-    fn new(step: &PlanStep<'a>, _: bool, setting: Setting<'a>, context: &mut Context<'a>) -> Result<Self> {
+    fn new(
+        step: &PlanStep<'a>,
+        _: bool,
+        config: RuntimeConfig<'a>,
+        context: &mut Context<'a>,
+    ) -> Result<Self> {
         let Operator::Sort(plan) = step.operator else { unreachable!("only a Sort sorts rows") };
         let slots = step.slots_from(&plan.input);
         Ok(Sorting {
-            formulas: VectorizedExpression::compile_all(&plan.keys, setting, context)?,
+            compiled_arguments: VectorizedExpression::compile_all(&plan.keys, config, context)?,
             descending: &plan.descending,
             limit: plan
                 .limit
                 .as_ref()
-                .map_or(Ok(usize::MAX), |limit| count(limit, "LIMIT", setting, context))?,
+                .map_or(Ok(usize::MAX), |limit| count(limit, "LIMIT", config, context))?,
             slots,
-            kept: Kept::new(slots, plan.keys.len()),
+            kept: SortBuffer::new(slots, plan.keys.len()),
             bound: None,
         })
     }
@@ -123,18 +128,18 @@ impl<'a> Sink<'a> for Sorting<'a> {
     }
 
     fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
-        let (Some(bound), [first, others @ ..]) = (&self.bound, &mut self.formulas[..]) else {
-            let keys = VectorizedExpression::evaluate_short(&mut self.formulas, chunk, context)?;
+        let (Some(bound), [first, others @ ..]) = (&self.bound, &mut self.compiled_arguments[..]) else {
+            let keys = VectorizedExpression::evaluate_short(&mut self.compiled_arguments, chunk, context)?;
             return self.keep(chunk, &keys, context);
         };
         let first = first.evaluate(chunk, context)?;
         first.check_short()?;
-        let behind = if self.descending[0] { Ordering::Less } else { Ordering::Greater };
+        let worse = if self.descending[0] { Ordering::Less } else { Ordering::Greater };
         let candidates = match (&*first, Cell::from(bound)) {
             (ChunkColumn::Integers(numbers), Cell::Integer(bound)) => {
-                select(chunk.rows, |row| numbers[row].cmp(&bound) != behind)
+                select(chunk.rows, |row| numbers[row].cmp(&bound) != worse)
             }
-            (first, bound) => select(chunk.rows, |row| first.cell(row).order(bound) != behind),
+            (first, bound) => select(chunk.rows, |row| first.cell(row).order(bound) != worse),
         };
         if candidates.is_empty() {
             return Ok(());
@@ -145,11 +150,11 @@ impl<'a> Sink<'a> for Sorting<'a> {
         self.keep(&rows, &keys, context)
     }
 
-    fn into_part(self) -> Kept<'a> {
+    fn into_part(self) -> SortBuffer<'a> {
         self.kept
     }
 
-    fn merge(&mut self, part: Kept<'a>, context: &mut Context<'a>) -> Result<()> {
+    fn merge(&mut self, part: SortBuffer<'a>, context: &mut Context<'a>) -> Result<()> {
         self.keep(&part.rows, &part.keys, context)
     }
 

@@ -6,7 +6,7 @@ use crate::columns::chunk::{Chunk, positions};
 use crate::columns::column::ChunkColumn;
 use crate::columns::pipeline::{Pipeline, Stage};
 use crate::columns::steps::{Need, PlanStep};
-use crate::columns::{Result, Setting};
+use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
 use crate::plan::{Operator, SlotSet};
 
@@ -19,7 +19,7 @@ struct ApplyStage<'a> {
     passed: SlotSet,
     input: Chunk<'a>,
     /// All input rows before this one have been returned at least once.
-    unanswered: u32,
+    next_unmatched: u32,
 }
 
 /// With `optional`, an input row without a match is returned once, with null in these slots.
@@ -27,25 +27,19 @@ pub(super) fn build<'a>(
     right: &'a Operator,
     optional: Option<&[u32]>,
     step: &PlanStep<'a>,
-    setting: Setting<'a>,
+    config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
 ) -> Built<'a> {
     let written =
         optional.map_or_else(|| step.slots_from(right), |slots| SlotSet::of(slots) & step.need.slots);
     Ok(Box::new(ApplyStage {
-        right: Pipeline::of(
-            right,
-            step.number_of(1),
-            Need { slots: written, ..step.need },
-            setting,
-            context,
-        )?,
+        right: Pipeline::of(right, step.number_of(1), Need { slots: written, ..step.need }, config, context)?,
         is_optional: optional.is_some(),
-        used: right.over_tree(Operator::slots_used) | written,
+        used: right.subtree_slots(Operator::slots_used) | written,
         written,
         passed: step.need.slots - written,
         input: Chunk::default(),
-        unanswered: 0,
+        next_unmatched: 0,
     }))
 }
 
@@ -54,13 +48,13 @@ impl<'a> ApplyStage<'a> {
     fn with_nulls(&mut self, matches: Chunk<'a>) -> Chunk<'a> {
         let (mut origins, mut rows) = (Vec::with_capacity(matches.rows), Vec::with_capacity(matches.rows));
         for (row, origin) in matches.origins.iter().flatten().enumerate() {
-            for without_match in self.unanswered..*origin {
+            for without_match in self.next_unmatched..*origin {
                 origins.push(without_match);
                 rows.push(NONE);
             }
             origins.push(*origin);
             rows.push(row as u32);
-            self.unanswered = origin + 1;
+            self.next_unmatched = origin + 1;
         }
         if rows.len() == matches.rows {
             return matches;
@@ -82,8 +76,8 @@ impl<'a> ApplyStage<'a> {
 
     /// Returns rows of nulls for the input rows after the last match.
     fn last_nulls(&mut self) -> Chunk<'a> {
-        let origins = positions(self.unanswered as usize..self.input.rows);
-        self.unanswered = self.input.rows as u32;
+        let origins = positions(self.next_unmatched as usize..self.input.rows);
+        self.next_unmatched = self.input.rows as u32;
         let columns = self
             .written
             .iter()
@@ -96,7 +90,7 @@ impl<'a> ApplyStage<'a> {
 impl<'a> Stage<'a> for ApplyStage<'a> {
     fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
         self.right.feed(input.as_arguments(self.used));
-        (self.input, self.unanswered) = (input, 0);
+        (self.input, self.next_unmatched) = (input, 0);
         Ok(())
     }
 
@@ -104,7 +98,7 @@ impl<'a> Stage<'a> for ApplyStage<'a> {
         let mut right = match self.right.next(wanted, context)?.map(|chunk| chunk.only(self.written)) {
             Some(matches) if self.is_optional => self.with_nulls(matches),
             Some(matches) => matches,
-            None if self.is_optional && (self.unanswered as usize) < self.input.rows => self.last_nulls(),
+            None if self.is_optional && (self.next_unmatched as usize) < self.input.rows => self.last_nulls(),
             None => return Ok(None),
         };
         let mut chunk = self.input.repeat(&right.origins.unwrap_or_default(), self.passed);

@@ -7,7 +7,7 @@ use crate::columns::chunk::Chunk;
 use crate::columns::column::{NEW_BYTES_MAX, new_bytes};
 use crate::columns::pipeline::Stage;
 use crate::columns::steps::{PlanStep, StepRole};
-use crate::columns::{Result, Setting};
+use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
 use crate::operators::{OperatorBuilder, Source};
 use crate::plan::{Operator, SlotSet};
@@ -25,17 +25,21 @@ struct ByRow<'a> {
     is_open: bool,
 }
 
-pub(super) fn build<'a>(step: &PlanStep<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
+pub(super) fn build<'a>(
+    step: &PlanStep<'a>,
+    config: RuntimeConfig<'a>,
+    context: &mut Context<'a>,
+) -> Built<'a> {
     let (operator, needed) = (step.operator, step.need.slots);
     let input = operator.input().filter(|_| step.role() != StepRole::Source);
-    let over = if input.is_some() { Operator::above_input } else { Operator::over_tree };
-    let written = over(operator, Operator::slots_written) & needed;
+    let collect_slots = if input.is_some() { Operator::slots_above_input } else { Operator::subtree_slots };
+    let written = collect_slots(operator, Operator::slots_written) & needed;
     Ok(Box::new(ByRow {
         source: OperatorBuilder::within(context, step.number_of(0), |builder| {
             builder.build_stage(operator, input, needed)
         })?,
-        row: vec![Value::Null; setting.slots],
-        used: over(operator, Operator::slots_used),
+        row: vec![Value::Null; config.slots],
+        used: collect_slots(operator, Operator::slots_used),
         written,
         passed: needed - written,
         input: Chunk::default(),

@@ -71,7 +71,7 @@ impl PairCounter<'_> {
             *hits += entries.len();
             total = entries.iter().try_fold(before, |sum, entry| {
                 context.check_if_ticked()?;
-                Ok(sum + self.continuing(node, entry.relationship(), entry.neighbour()))
+                Ok(sum + self.continuing(node, entry.relationship(), entry.neighbor()))
             });
         });
         total

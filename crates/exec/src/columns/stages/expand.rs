@@ -17,7 +17,7 @@ use crate::plan::{self, SlotSet};
 
 /// Mark a node's neighbors if at least this many consecutive rows refer to it.
 const RUN_ROWS_MIN: usize = 8;
-/// Marking this many neighbours takes as long as one search.
+/// Marking this many neighbors takes as long as one search.
 const MARKS_PER_SEARCH: u64 = 32;
 /// The minimum number of scattered nodes for which adjacency is prefetched.
 const PREFETCH_ROWS_MIN: usize = 16;
@@ -42,25 +42,25 @@ pub(super) struct ExpandStage<'a> {
     found: Vec<Adjacent>,
     parents: Vec<u32>,
     returned: usize,
-    marks: Marks,
+    marks: NeighborFilter,
 }
 
-/// A bitmap that has a bit for each neighbour of one node. Several ids share a bit.
+/// A bitmap that has a bit for each neighbor of one node. Several ids share a bit.
 ///
 /// Cycle queries test many pairs that share one node. Few are adjacent, and the bitmap rules out the rest
 /// without a search.
 #[derive(Default)]
-struct Marks {
+struct NeighborFilter {
     words: Vec<u64>,
     /// The node, and whether it is the one in `from`.
     of: Option<(u64, bool)>,
 }
 
-impl Marks {
+impl NeighborFilter {
     const WORDS: usize = 256;
 
     #[inline]
-    fn place(id: u64) -> (usize, u64) {
+    fn position(id: u64) -> (usize, u64) {
         ((id / 64) as usize % Self::WORDS, 1 << (id % 64))
     }
 
@@ -68,7 +68,7 @@ impl Marks {
         self.words.clear();
         self.words.resize(Self::WORDS, 0);
         sides.for_each(graph, node, |entries| {
-            for (word, bit) in entries.iter().map(|entry| Self::place(entry.neighbour().0)) {
+            for (word, bit) in entries.iter().map(|entry| Self::position(entry.neighbor().0)) {
                 self.words[word] |= bit;
             }
         });
@@ -92,7 +92,7 @@ impl<'a> ExpandStage<'a> {
             found: Vec::new(),
             parents: Vec::new(),
             returned: 0,
-            marks: Marks::default(),
+            marks: NeighborFilter::default(),
         }
     }
 
@@ -135,7 +135,7 @@ impl<'a> ExpandStage<'a> {
         let (from, before) = (NodeId(self.from[row]), self.found.len());
         let found = &mut self.found;
         let add = |entries: &[Adjacent]| match entries {
-            [one] => found.push(*one),
+            [entry] => found.push(*entry),
             _ => found.extend_from_slice(entries),
         };
         if self.plan.into {
@@ -176,7 +176,7 @@ impl<'a> ExpandStage<'a> {
                 self.marks.of = Some((run[0], of_from));
             }
             for other in others {
-                let (word, bit) = Marks::place(*other);
+                let (word, bit) = NeighborFilter::position(*other);
                 *other = if self.marks.words[word] & bit == 0 { NULL_ID } else { *other };
             }
         }
@@ -239,7 +239,7 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
             chunk.set(self.plan.relationship, ChunkColumn::Relationships(ids.collect()));
         }
         if self.needed.has(self.plan.to) && !self.plan.into {
-            chunk.set(self.plan.to, ChunkColumn::Nodes(found.map(|entry| entry.neighbour().0).collect()));
+            chunk.set(self.plan.to, ChunkColumn::Nodes(found.map(|entry| entry.neighbor().0).collect()));
         }
         Ok(Some(chunk))
     }

@@ -9,7 +9,7 @@ use crate::columns::keys::KeyTable;
 use crate::columns::pipeline::{Pipeline, Stage};
 use crate::columns::steps::{Need, PlanStep, used_by};
 use crate::columns::vectorized::VectorizedExpression;
-use crate::columns::{Result, Setting};
+use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
 use crate::plan::{Expression, Operator, SlotSet};
 
@@ -34,19 +34,19 @@ pub(super) fn build<'a>(
     right_slots: &[u32],
     [left_keys, right_keys]: [&'a [Expression]; 2],
     step: &PlanStep<'a>,
-    setting: Setting<'a>,
+    config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
 ) -> Built<'a> {
     let written = SlotSet::of(right_slots) & step.need.slots;
     let need = Need { slots: written | used_by(right_keys), takes_weights: false, takes_all: true };
-    let pipeline = Pipeline::of(right, step.number_of(1), need, setting, context)?;
+    let pipeline = Pipeline::of(right, step.number_of(1), need, config, context)?;
     Ok(Box::new(JoinStage {
-        right: Some((pipeline, VectorizedExpression::compile_all(right_keys, setting, context)?)),
+        right: Some((pipeline, VectorizedExpression::compile_all(right_keys, config, context)?)),
         kept: Chunk::empty(written),
         keys: KeyTable::default(),
         first: Vec::new(),
         after: Vec::new(),
-        left_keys: VectorizedExpression::compile_all(left_keys, setting, context)?,
+        left_keys: VectorizedExpression::compile_all(left_keys, config, context)?,
         passed: step.need.slots - written,
         input: Chunk::default(),
         matches: Vec::new(),
@@ -66,11 +66,11 @@ fn equals_itself(cell: Cell<'_>) -> bool {
 
 impl<'a> JoinStage<'a> {
     fn read_right(&mut self, context: &mut Context<'a>) -> Result<()> {
-        let Some((mut right, mut formulas)) = self.right.take() else { return Ok(()) };
+        let Some((mut right, mut compiled_arguments)) = self.right.take() else { return Ok(()) };
         right.feed(Chunk::new(1));
         let mut numbers = Vec::new();
         while let Some(chunk) = right.next_full(context)? {
-            let keys = VectorizedExpression::evaluate_short(&mut formulas, &chunk, context)?;
+            let keys = VectorizedExpression::evaluate_short(&mut compiled_arguments, &chunk, context)?;
             let rows = select(chunk.rows, |row| keys.iter().all(|key| equals_itself(key.cell(row))));
             let inserted = self.keys.insert(&Vec::from_iter(&keys), chunk.rows)?;
             numbers.extend(rows.iter().map(|row| inserted.numbers[*row as usize]));

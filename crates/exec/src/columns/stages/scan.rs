@@ -19,7 +19,7 @@ struct Scan<'a, F> {
     needed: SlotSet,
     input: Chunk<'a>,
     at: usize,
-    place: ScanPosition,
+    position: ScanPosition,
 }
 
 impl<'a, F: FnMut(ScanPosition, usize) -> (Chunk<'a>, Option<ScanPosition>)> Stage<'a> for Scan<'a, F> {
@@ -30,10 +30,10 @@ impl<'a, F: FnMut(ScanPosition, usize) -> (Chunk<'a>, Option<ScanPosition>)> Sta
 
     fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
         while self.at < self.input.rows {
-            let (found, next) = (self.read)(self.place, wanted);
+            let (found, next) = (self.read)(self.position, wanted);
             let mut chunk = self.input.repeat(&vec![self.at as u32; found.rows], self.needed);
             self.at += usize::from(next.is_none());
-            self.place = next.unwrap_or_default();
+            self.position = next.unwrap_or_default();
             context.statement.hits += found.rows as u64 + u64::from(next.is_none());
             if found.rows > 0 {
                 found.columns.into_iter().for_each(|(slot, column)| chunk.set(slot, column));
@@ -49,7 +49,7 @@ fn scan<'a>(
     needed: SlotSet,
     read: impl FnMut(ScanPosition, usize) -> (Chunk<'a>, Option<ScanPosition>) + 'a,
 ) -> Box<dyn Stage<'a> + 'a> {
-    Box::new(Scan { read, needed, input: Chunk::default(), at: 0, place: ScanPosition::default() })
+    Box::new(Scan { read, needed, input: Chunk::default(), at: 0, position: ScanPosition::default() })
 }
 
 pub(super) fn id_range(ids: Option<&plan::IdBounds>, context: &mut Context<'_>) -> Result<IdRange> {
@@ -85,8 +85,8 @@ pub(super) fn relationships<'a>(
     graph: &'a Graph,
 ) -> Box<dyn Stage<'a> + 'a> {
     let (types, mut ids) = (type_ids(&plan.types, graph), Vec::new());
-    scan(needed, move |(place, from), wanted| {
-        let Some(type_id) = types.get(place) else { return (Chunk::default(), None) };
+    scan(needed, move |(position, from), wanted| {
+        let Some(type_id) = types.get(position) else { return (Chunk::default(), None) };
         ids.clear();
         let next =
             graph.relationships_from(*type_id, RelationshipId(from.max(range.first)), wanted, &mut ids);
@@ -112,6 +112,6 @@ pub(super) fn relationships<'a>(
         found.set(plan.relationship, ChunkColumn::Relationships(own));
         found.set(plan.start, ChunkColumn::Nodes(firsts));
         found.set(plan.end, ChunkColumn::Nodes(seconds));
-        (found.only(needed), Some(next.map_or((place + 1, 0), |id| (place, id.0))))
+        (found.only(needed), Some(next.map_or((position + 1, 0), |id| (position, id.0))))
     })
 }

@@ -8,7 +8,7 @@ use crate::columns::keys::KeyTable;
 use crate::columns::pipeline::Stage;
 use crate::columns::steps::{PlanStep, computed};
 use crate::columns::vectorized::VectorizedExpression;
-use crate::columns::{Result, Setting};
+use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
 use crate::operators::{OperatorBuilder, row_count};
 use crate::plan::{self, SlotSet};
@@ -44,10 +44,14 @@ pub(super) fn argument<'a>() -> Box<dyn Stage<'a> + 'a> {
 }
 
 /// Each condition is evaluated only on rows that passed the previous ones.
-pub(super) fn filter<'a>(step: &PlanStep<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
+pub(super) fn filter<'a>(
+    step: &PlanStep<'a>,
+    config: RuntimeConfig<'a>,
+    context: &mut Context<'a>,
+) -> Built<'a> {
     let (mut conditions, mut needed) = (Vec::new(), step.need.slots);
     for condition in step.conditions.iter().rev() {
-        conditions.push((VectorizedExpression::compile(condition, setting, context)?, needed));
+        conditions.push((VectorizedExpression::compile(condition, config, context)?, needed));
         needed |= condition.slots_used();
     }
     Ok(mapped(move |mut chunk, context| {
@@ -64,14 +68,14 @@ pub(super) fn filter<'a>(step: &PlanStep<'a>, setting: Setting<'a>, context: &mu
 pub(super) fn projection<'a>(
     plan: &'a plan::Projection,
     needed: SlotSet,
-    setting: Setting<'a>,
+    config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
 ) -> Built<'a> {
     let (slots, expressions): (Vec<_>, Vec<_>) = computed(plan, needed).unzip();
-    let mut formulas = VectorizedExpression::compile_all(expressions, setting, context)?;
+    let mut compiled_arguments = VectorizedExpression::compile_all(expressions, config, context)?;
     Ok(mapped(move |mut chunk, context| {
         // All expressions must see the input, so the slots are written afterwards.
-        let columns = VectorizedExpression::evaluate_all(&mut formulas, &chunk, context)?;
+        let columns = VectorizedExpression::evaluate_all(&mut compiled_arguments, &chunk, context)?;
         slots.iter().zip(columns).for_each(|(slot, column)| chunk.set(*slot, column));
         Ok(Some(chunk.only(needed)))
     }))
@@ -93,16 +97,16 @@ pub(super) fn distinct<'a>(plan: &'a plan::Distinct, needed: SlotSet) -> Box<dyn
 pub(in crate::columns) fn count(
     expression: &plan::Expression,
     clause: &str,
-    setting: Setting<'_>,
+    config: RuntimeConfig<'_>,
     context: &mut Context<'_>,
 ) -> Result<usize> {
     let expression = OperatorBuilder::within(context, None, |builder| builder.compile(expression))?;
-    let count = row_count(&expression, clause, &mut vec![Value::Null; setting.slots], context)?;
+    let count = row_count(&expression, clause, &mut vec![Value::Null; config.slots], context)?;
     Ok(usize::try_from(count).unwrap_or(usize::MAX))
 }
 
-pub(super) fn skip<'a>(plan: &plan::Skip, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
-    let mut left = count(&plan.count, "SKIP", setting, context)?;
+pub(super) fn skip<'a>(plan: &plan::Skip, config: RuntimeConfig<'a>, context: &mut Context<'a>) -> Built<'a> {
+    let mut left = count(&plan.count, "SKIP", config, context)?;
     Ok(mapped(move |chunk, _| {
         let skipped = left.min(chunk.rows);
         left -= skipped;
@@ -116,8 +120,12 @@ struct LimitStage<'a> {
     output: Option<Chunk<'a>>,
 }
 
-pub(super) fn limit<'a>(plan: &plan::Limit, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
-    Ok(Box::new(LimitStage { left: count(&plan.count, "LIMIT", setting, context)?, output: None }))
+pub(super) fn limit<'a>(
+    plan: &plan::Limit,
+    config: RuntimeConfig<'a>,
+    context: &mut Context<'a>,
+) -> Built<'a> {
+    Ok(Box::new(LimitStage { left: count(&plan.count, "LIMIT", config, context)?, output: None }))
 }
 
 impl<'a> Stage<'a> for LimitStage<'a> {

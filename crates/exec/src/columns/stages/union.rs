@@ -4,7 +4,7 @@ use super::Built;
 use crate::columns::chunk::Chunk;
 use crate::columns::pipeline::{Pipeline, Stage};
 use crate::columns::steps::{Need, PlanStep};
-use crate::columns::{Result, Setting};
+use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
 use crate::plan::{self, SlotSet};
 
@@ -16,13 +16,13 @@ struct UnionStage<'a> {
 pub(super) fn build<'a>(
     plan: &'a plan::Union,
     step: &PlanStep<'a>,
-    setting: Setting<'a>,
+    config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
 ) -> Built<'a> {
     let mut inputs = Vec::new();
     for (at, (input, mapping)) in plan.inputs.iter().zip(&plan.mappings).enumerate() {
         let need = Need { slots: SlotSet::of(mapping), ..step.need };
-        inputs.push(Pipeline::of(input, step.number_of(at), need, setting, context)?);
+        inputs.push(Pipeline::of(input, step.number_of(at), need, config, context)?);
     }
     Ok(Box::new(UnionStage { plan, inputs }))
 }

@@ -9,7 +9,7 @@ use crate::columns::chunk::{Chunk, positions};
 use crate::columns::column::{ChunkColumn, NEW_BYTES_MAX, new_bytes};
 use crate::columns::pipeline::Stage;
 use crate::columns::vectorized::VectorizedExpression;
-use crate::columns::{Result, Setting};
+use crate::columns::{Result, RuntimeConfig};
 use crate::expression::functions::SplitPieces;
 use crate::expression::{Context, Elements};
 use crate::plan::{self, Expression, SlotSet};
@@ -34,7 +34,7 @@ struct UnwindStage<'a> {
 pub(super) fn build<'a>(
     plan: &'a plan::Unwind,
     needed: SlotSet,
-    setting: Setting<'a>,
+    config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
 ) -> Built<'a> {
     let (source, delimiter) = match as_split(&plan.list, context.parameters) {
@@ -42,7 +42,7 @@ pub(super) fn build<'a>(
         None => (&plan.list, None),
     };
     let (source, input, lists) =
-        (VectorizedExpression::compile(source, setting, context)?, Chunk::default(), VecDeque::new());
+        (VectorizedExpression::compile(source, config, context)?, Chunk::default(), VecDeque::new());
     Ok(Box::new(UnwindStage { source, delimiter, slot: plan.slot, needed, input, at: 0, lists }))
 }
 

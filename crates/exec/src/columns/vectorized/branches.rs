@@ -32,25 +32,25 @@ pub(super) fn connective<'a>(
 struct Pieces<'a> {
     columns: Vec<ChunkColumn<'a>>,
     /// The column and the position in it, for each row.
-    places: Vec<(u32, u32)>,
+    positions: Vec<(u32, u32)>,
 }
 
 impl<'a> Pieces<'a> {
     /// All rows start as null.
     fn new(rows: usize) -> Self {
-        Pieces { columns: vec![NULLS.clone()], places: vec![(0, 0); rows] }
+        Pieces { columns: vec![NULLS.clone()], positions: vec![(0, 0); rows] }
     }
 
     fn set(&mut self, rows: &[u32], column: ChunkColumn<'a>) {
         for (at, row) in rows.iter().enumerate() {
-            self.places[*row as usize] = (self.columns.len() as u32, at as u32);
+            self.positions[*row as usize] = (self.columns.len() as u32, at as u32);
         }
         self.columns.push(column);
     }
 
     fn finish(self) -> ChunkColumn<'a> {
         let mut whole = ChunkColumn::default();
-        for (column, at) in self.places {
+        for (column, at) in self.positions {
             whole.push_from(&self.columns[column as usize], at as usize);
         }
         whole

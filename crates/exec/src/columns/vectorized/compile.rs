@@ -3,7 +3,7 @@
 use super::{ByRow, ExpressionKind, VectorizedExpression};
 use crate::columns::pipeline::Pipeline;
 use crate::columns::steps::{Need, runs_for_chunks};
-use crate::columns::{Result, Setting};
+use crate::columns::{Result, RuntimeConfig};
 use crate::expression::{Context, functions};
 use crate::operators::OperatorBuilder;
 use crate::plan::{Expression, LabelExpression, Operator, SlotSet, SubplanKind, UnaryOperator};
@@ -11,47 +11,47 @@ use crate::plan::{Expression, LabelExpression, Operator, SlotSet, SubplanKind, U
 impl<'a> VectorizedExpression<'a> {
     pub(in crate::columns) fn compile(
         expression: &'a Expression,
-        setting: Setting<'a>,
+        config: RuntimeConfig<'a>,
         context: &mut Context<'a>,
     ) -> Result<Self> {
         Ok(VectorizedExpression {
-            kind: kind(expression, setting, context)?,
+            kind: kind(expression, config, context)?,
             used: expression.slots_used(),
-            graph: setting.graph,
+            graph: config.graph,
         })
     }
 
     pub(in crate::columns) fn compile_all(
         expressions: impl IntoIterator<Item = &'a Expression>,
-        setting: Setting<'a>,
+        config: RuntimeConfig<'a>,
         context: &mut Context<'a>,
     ) -> Result<Vec<Self>> {
-        expressions.into_iter().map(|expression| Self::compile(expression, setting, context)).collect()
+        expressions.into_iter().map(|expression| Self::compile(expression, config, context)).collect()
     }
 
-    pub(in crate::columns) fn slot(slot: u32, setting: Setting<'a>) -> Self {
+    pub(in crate::columns) fn slot(slot: u32, config: RuntimeConfig<'a>) -> Self {
         VectorizedExpression {
             kind: ExpressionKind::Slot(slot),
             used: SlotSet::of([&slot]),
-            graph: setting.graph,
+            graph: config.graph,
         }
     }
 }
 
 fn kind<'a>(
     expression: &'a Expression,
-    setting: Setting<'a>,
+    config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
 ) -> Result<ExpressionKind<'a>> {
     use Expression as E;
     if let Some(value) = expression.given(context.parameters) {
         return Ok(ExpressionKind::Constant(value.clone()));
     }
-    let mut part = |inner| VectorizedExpression::compile(inner, setting, context).map(Box::new);
+    let mut part = |inner| VectorizedExpression::compile(inner, config, context).map(Box::new);
     Ok(match expression {
         E::Slot { slot } => ExpressionKind::Slot(*slot),
         E::Property { entity, key } => {
-            ExpressionKind::Property(part(entity)?, key, setting.graph.property_key(key))
+            ExpressionKind::Property(part(entity)?, key, config.graph.property_key(key))
         }
         E::Binary { operator, left, right } => ExpressionKind::Binary(*operator, part(left)?, part(right)?),
         E::Unary { operator: UnaryOperator::Not, operand } => ExpressionKind::Not(part(operand)?),
@@ -60,28 +60,28 @@ fn kind<'a>(
             ExpressionKind::IsNull(part(operand)?, false)
         }
         E::HasLabels { entity, labels: LabelExpression::LabelName { name } }
-            if let (E::Slot { slot }, Some(label)) = (&**entity, setting.graph.label(name)) =>
+            if let (E::Slot { slot }, Some(label)) = (&**entity, config.graph.label(name)) =>
         {
-            ExpressionKind::HasLabel(*slot, label, by_row(expression, setting, context)?)
+            ExpressionKind::HasLabel(*slot, label, by_row(expression, config, context)?)
         }
         E::Comparison { operands, operators } => {
-            ExpressionKind::Compare(VectorizedExpression::compile_all(operands, setting, context)?, operators)
+            ExpressionKind::Compare(VectorizedExpression::compile_all(operands, config, context)?, operators)
         }
         E::MapLiteral { keys, values } => {
-            ExpressionKind::Map(keys, VectorizedExpression::compile_all(values, setting, context)?)
+            ExpressionKind::Map(keys, VectorizedExpression::compile_all(values, config, context)?)
         }
         E::And { operands } => {
-            ExpressionKind::Connective(VectorizedExpression::compile_all(operands, setting, context)?, false)
+            ExpressionKind::Connective(VectorizedExpression::compile_all(operands, config, context)?, false)
         }
         E::Or { operands } => {
-            ExpressionKind::Connective(VectorizedExpression::compile_all(operands, setting, context)?, true)
+            ExpressionKind::Connective(VectorizedExpression::compile_all(operands, config, context)?, true)
         }
         E::Case { subject: None, whens, thens, otherwise } => ExpressionKind::Case(
-            VectorizedExpression::compile_all(whens, setting, context)?,
-            VectorizedExpression::compile_all(thens.iter().chain(otherwise.as_deref()), setting, context)?,
+            VectorizedExpression::compile_all(whens, config, context)?,
+            VectorizedExpression::compile_all(thens.iter().chain(otherwise.as_deref()), config, context)?,
         ),
         E::Function { name, arguments } if &**name == "coalesce" => {
-            ExpressionKind::Coalesce(VectorizedExpression::compile_all(arguments, setting, context)?)
+            ExpressionKind::Coalesce(VectorizedExpression::compile_all(arguments, config, context)?)
         }
         // The row runtime compiles a type test to something faster than a call.
         E::Function { name, arguments }
@@ -89,27 +89,24 @@ fn kind<'a>(
                 && let Some(function) = functions::lookup(name)
                 && function.arity.contains(&arguments.len()) =>
         {
-            ExpressionKind::Function(
-                function,
-                VectorizedExpression::compile_all(arguments, setting, context)?,
-            )
+            ExpressionKind::Function(function, VectorizedExpression::compile_all(arguments, config, context)?)
         }
         E::Subplan { kind, input, .. } if is_counted_for_chunks(*kind, input) => {
             let need = Need { slots: SlotSet::NONE, takes_weights: true, takes_all: true };
-            ExpressionKind::Subplan(*kind, expression, Pipeline::of(input, None, need, setting, context)?)
+            ExpressionKind::Subplan(*kind, expression, Pipeline::of(input, None, need, config, context)?)
         }
-        E::Once { value, .. } => ExpressionKind::Once(by_row(value, setting, context)?, None),
-        _ => ExpressionKind::ByRow(by_row(expression, setting, context)?),
+        E::Once { value, .. } => ExpressionKind::Once(by_row(value, config, context)?, None),
+        _ => ExpressionKind::ByRow(by_row(expression, config, context)?),
     })
 }
 
 pub(super) fn by_row(
     expression: &Expression,
-    setting: Setting<'_>,
+    config: RuntimeConfig<'_>,
     context: &mut Context<'_>,
 ) -> Result<ByRow> {
     let expression = OperatorBuilder::within(context, None, |builder| builder.compile(expression))?;
-    Ok(ByRow { expression, slots: setting.slots, row: Vec::new() })
+    Ok(ByRow { expression, slots: config.slots, row: Vec::new() })
 }
 
 /// A pipeline finds all rows of a subplan, although EXISTS needs only the first. So EXISTS uses one only if it

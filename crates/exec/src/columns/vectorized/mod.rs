@@ -84,7 +84,7 @@ impl ByRow {
     }
 
     /// Returns whether this row has the same inputs as the last evaluation.
-    fn had(&self, chunk: &Chunk<'_>, at: usize, used: SlotSet) -> bool {
+    fn has_same_inputs(&self, chunk: &Chunk<'_>, at: usize, used: SlotSet) -> bool {
         chunk.columns_of(used).all(|(slot, column)| {
             match (&self.row[*slot as usize], &*column.cell(at).as_value()) {
                 (Value::List(a), Value::List(b)) => Arc::ptr_eq(a, b),
@@ -138,20 +138,23 @@ impl<'a> VectorizedExpression<'a> {
     }
 
     pub(super) fn evaluate_all(
-        formulas: &mut [Self],
+        compiled_arguments: &mut [Self],
         chunk: &Chunk<'a>,
         context: &mut Context<'a>,
     ) -> Result<Vec<ChunkColumn<'a>>> {
-        formulas.iter_mut().map(|formula| Ok(formula.evaluate(chunk, context)?.into_owned())).collect()
+        compiled_arguments
+            .iter_mut()
+            .map(|compiled| Ok(compiled.evaluate(chunk, context)?.into_owned()))
+            .collect()
     }
 
     /// Like `evaluate_all` for values that are compared or hashed; see [`ChunkColumn::check_short`].
     pub(super) fn evaluate_short(
-        formulas: &mut [Self],
+        compiled_arguments: &mut [Self],
         chunk: &Chunk<'a>,
         context: &mut Context<'a>,
     ) -> Result<Vec<ChunkColumn<'a>>> {
-        let columns = Self::evaluate_all(formulas, chunk, context)?;
+        let columns = Self::evaluate_all(compiled_arguments, chunk, context)?;
         columns.iter().try_for_each(ChunkColumn::check_short)?;
         Ok(columns)
     }
@@ -238,13 +241,13 @@ impl<'a> VectorizedExpression<'a> {
                     Some(column) => column,
                     None => {
                         self.kind =
-                            ExpressionKind::ByRow(compile::by_row(expression, pipeline.setting, context)?);
+                            ExpressionKind::ByRow(compile::by_row(expression, pipeline.config, context)?);
                         self.evaluate(chunk, context)?.into_owned()
                     }
                 }
             }
             ExpressionKind::Once(by_row, last) => for_rows(rows, context, |row, context| match last {
-                Some(value) if by_row.had(chunk, row, used) => Ok(value.clone()),
+                Some(value) if by_row.has_same_inputs(chunk, row, used) => Ok(value.clone()),
                 _ => Ok(last.insert(by_row.evaluate(chunk, row, used, context)?).clone()),
             })?,
             ExpressionKind::ByRow(by_row) | ExpressionKind::HasLabel(_, _, by_row) => {

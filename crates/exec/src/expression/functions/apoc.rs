@@ -32,14 +32,14 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(items.into())
     }),
     lenient("apoc.coll.contains", 2..=2, |a, _| {
-        let is_there =
-            !a[1].is_null() && or_empty("apoc.coll.contains", &a[0])?.iter().any(|one| same(one, &a[1]));
-        Ok(Value::Boolean(is_there))
+        let is_present = !a[1].is_null()
+            && or_empty("apoc.coll.contains", &a[0])?.iter().any(|item| is_equivalent(item, &a[1]));
+        Ok(Value::Boolean(is_present))
     }),
     lenient("apoc.coll.indexof", 2..=2, |a, _| {
         let items = or_empty("apoc.coll.indexOf", &a[0])?;
-        let place = items.iter().position(|one| !a[1].is_null() && same(one, &a[1]));
-        Ok(Value::Integer(place.map_or(-1, |place| place as i64)))
+        let position = items.iter().position(|item| !a[1].is_null() && is_equivalent(item, &a[1]));
+        Ok(Value::Integer(position.map_or(-1, |position| position as i64)))
     }),
     lenient("apoc.coll.removeall", 2..=2, |a, c| {
         if a[0].is_null() {
@@ -47,7 +47,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         }
         let (items, unwanted) =
             (list("apoc.coll.removeAll", &a[0])?, sorted(or_empty("apoc.coll.removeAll", &a[1])?));
-        kept(items.iter().filter(|one| !holds(&unwanted, one)), c)
+        collect_list(items.iter().filter(|item| !sorted_contains(&unwanted, item)), c)
     }),
     lenient("apoc.coll.subtract", 2..=2, |a, c| {
         if a[0].is_null() || a[1].is_null() {
@@ -55,21 +55,25 @@ pub(super) static FUNCTIONS: &[Function] = &[
         }
         let (items, unwanted) =
             (list("apoc.coll.subtract", &a[0])?, sorted(list("apoc.coll.subtract", &a[1])?));
-        kept(distinct(items).into_iter().filter(|one| !holds(&unwanted, one)), c)
+        collect_list(distinct(items).into_iter().filter(|item| !sorted_contains(&unwanted, item)), c)
     }),
     lenient("apoc.coll.intersection", 2..=2, |a, c| {
         let name = "apoc.coll.intersection";
         let (items, others) = (or_empty(name, &a[0])?, sorted(or_empty(name, &a[1])?));
-        kept(distinct(items).into_iter().filter(|one| holds(&others, one)), c)
+        collect_list(distinct(items).into_iter().filter(|item| sorted_contains(&others, item)), c)
     }),
     lenient("apoc.coll.union", 2..=2, |a, c| {
         let all = [or_empty("apoc.coll.union", &a[0])?, or_empty("apoc.coll.union", &a[1])?].concat();
-        if a[0].is_null() && a[1].is_null() { Ok(Value::Null) } else { kept(distinct(&all).into_iter(), c) }
+        if a[0].is_null() && a[1].is_null() {
+            Ok(Value::Null)
+        } else {
+            collect_list(distinct(&all).into_iter(), c)
+        }
     }),
     lenient("apoc.coll.unionall", 2..=2, |a, c| {
         let name = "apoc.coll.unionAll";
         let both = or_empty(name, &a[0])?.iter().chain(or_empty(name, &a[1])?);
-        if a[0].is_null() && a[1].is_null() { Ok(Value::Null) } else { kept(both, c) }
+        if a[0].is_null() && a[1].is_null() { Ok(Value::Null) } else { collect_list(both, c) }
     }),
     strict("apoc.coll.pairsmin", 1..=1, |a, c| {
         let items = list("apoc.coll.pairsMin", &a[0])?;
@@ -83,7 +87,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(items
             .iter()
             .zip(next)
-            .map(|(one, next)| Value::from(vec![one.clone(), next]))
+            .map(|(item, next)| Value::from(vec![item.clone(), next]))
             .collect::<Vec<_>>()
             .into())
     }),
@@ -170,32 +174,35 @@ fn extreme(items: &[Value], wanted: Ordering) -> Value {
 }
 
 /// Compares two values as DISTINCT does: 1 equals 1.0, and null equals null.
-fn same(one: &Value, other: &Value) -> bool {
-    order(one, other).is_eq()
+fn is_equivalent(left: &Value, right: &Value) -> bool {
+    order(left, right).is_eq()
 }
 
-/// Sorts the elements for [`holds`].
+/// Sorts the elements for [`sorted_contains`].
 fn sorted(items: &[Value]) -> Vec<&Value> {
     let mut sorted: Vec<_> = items.iter().collect();
-    sorted.sort_by(|one, other| order(one, other));
+    sorted.sort_by(|left, right| order(left, right));
     sorted
 }
 
 /// Returns whether a sorted list contains the value.
-fn holds(sorted: &[&Value], value: &Value) -> bool {
-    sorted.binary_search_by(|one| order(one, value)).is_ok()
+fn sorted_contains(sorted: &[&Value], value: &Value) -> bool {
+    sorted.binary_search_by(|item| order(item, value)).is_ok()
 }
 
 /// Returns each value once, at the position of its first occurrence.
 fn distinct(items: &[Value]) -> Vec<&Value> {
-    let mut places: Vec<usize> = (0..items.len()).collect();
-    places.sort_by(|one, other| order(&items[*one], &items[*other]));
-    places.dedup_by(|one, kept| same(&items[*one], &items[*kept]));
-    places.sort_unstable();
-    places.into_iter().map(|place| &items[place]).collect()
+    let mut positions: Vec<usize> = (0..items.len()).collect();
+    positions.sort_by(|left, right| order(&items[*left], &items[*right]));
+    positions.dedup_by(|index, kept| is_equivalent(&items[*index], &items[*kept]));
+    positions.sort_unstable();
+    positions.into_iter().map(|position| &items[position]).collect()
 }
 
-fn kept<'v>(items: impl Iterator<Item = &'v Value>, context: &Context<'_>) -> Result<Value, ExecError> {
+fn collect_list<'v>(
+    items: impl Iterator<Item = &'v Value>,
+    context: &Context<'_>,
+) -> Result<Value, ExecError> {
     let items: Vec<_> = items.cloned().collect();
     context.memory.ensure_list(items.len())?;
     Ok(items.into())
@@ -214,8 +221,8 @@ fn join(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecErr
     let (texts, delimiter) =
         (list("apoc.text.join", &arguments[0])?, string_argument("apoc.text.join", &arguments[1])?);
     let mut joined = String::new();
-    for (place, text) in texts.iter().enumerate() {
-        joined.push_str(if place > 0 { delimiter } else { "" });
+    for (position, text) in texts.iter().enumerate() {
+        joined.push_str(if position > 0 { delimiter } else { "" });
         joined.push_str(if text.is_null() { "null" } else { string_argument("apoc.text.join", text)? });
         context.memory.ensure_string(joined.len())?;
     }
@@ -243,8 +250,8 @@ fn map_of(
 
 fn merged(function: &str, maps: &[Value]) -> Result<Value, ExecError> {
     let mut pairs = BTreeMap::new();
-    for one in maps {
-        pairs.extend(map(function, one)?.iter().map(|(key, value)| (Arc::clone(key), value.clone())));
+    for entry in maps {
+        pairs.extend(map(function, entry)?.iter().map(|(key, value)| (Arc::clone(key), value.clone())));
     }
     Ok(Map::from_pairs(pairs).into())
 }
@@ -284,16 +291,16 @@ fn without_keys(map: &Map, keys: &[&Value], is_recursive: bool) -> Map {
             .map(Value::from),
         other => inner(other),
     };
-    let kept = map.iter().filter(|(key, _)| !holds(keys, &Value::String(Arc::clone(key))));
+    let kept = map.iter().filter(|(key, _)| !sorted_contains(keys, &Value::String(Arc::clone(key))));
     Map::from_pairs(kept.filter_map(|(key, value)| Some((Arc::clone(key), rest(value)?))))
 }
 
 /// Stably sorts items by their key lists, with null as the smallest value.
 fn sorted_by(items: &[Value], keys: &[Value], are_ascending: &[Value]) -> Value {
     let mut rows: Vec<_> = items.iter().zip(keys.iter().map(as_list)).collect();
-    rows.sort_by(|(_, one), (_, other)| {
-        let mut orders = one.iter().zip(*other).zip(are_ascending).map(|((one, other), is_ascending)| {
-            let ascending = other.is_null().cmp(&one.is_null()).then_with(|| order(one, other));
+    rows.sort_by(|(_, left), (_, right)| {
+        let mut orders = left.iter().zip(*right).zip(are_ascending).map(|((left, right), is_ascending)| {
+            let ascending = right.is_null().cmp(&left.is_null()).then_with(|| order(left, right));
             if matches!(is_ascending, Value::Boolean(true)) { ascending } else { ascending.reverse() }
         });
         orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
@@ -303,12 +310,13 @@ fn sorted_by(items: &[Value], keys: &[Value], are_ascending: &[Value]) -> Value 
 
 /// Returns a list of the items for each distinct key, in the order in which the keys first occur.
 fn grouped_by(items: &[Value], keys: &[Value]) -> Value {
-    let mut places: Vec<usize> = (0..items.len().min(keys.len())).collect();
-    places.sort_by(|one, other| order(&keys[*one], &keys[*other]));
-    let mut groups: Vec<_> = places.chunk_by(|one, other| same(&keys[*one], &keys[*other])).collect();
+    let mut positions: Vec<usize> = (0..items.len().min(keys.len())).collect();
+    positions.sort_by(|left, right| order(&keys[*left], &keys[*right]));
+    let mut groups: Vec<_> =
+        positions.chunk_by(|left, right| is_equivalent(&keys[*left], &keys[*right])).collect();
     groups.sort_unstable_by_key(|group| group[0]);
     let members =
-        |group: &[usize]| Value::from(Vec::from_iter(group.iter().map(|place| items[*place].clone())));
+        |group: &[usize]| Value::from(Vec::from_iter(group.iter().map(|position| items[*position].clone())));
     Vec::from_iter(groups.into_iter().map(members)).into()
 }
 
@@ -320,10 +328,10 @@ fn relationship_types(node: &Value, context: &mut Context<'_>) -> Result<Value, 
         return Err(deleted_node(node));
     }
     BOTH.into_iter()
-        .for_each(|direction| context.note(|| Read::Adjacency(Side { node, direction, types: None })));
+        .for_each(|direction| context.record_read(|| Read::Adjacency(Side { node, direction, types: None })));
     let graph = context.graph();
-    let is_there = |id: &TypeId| BOTH.iter().any(|side| graph.degree(node, *side, Some(*id)) > 0);
-    let types = (0..graph.token_counts().1).map(|id| TypeId(id as u16)).filter(is_there);
+    let is_present = |id: &TypeId| BOTH.iter().any(|side| graph.degree(node, *side, Some(*id)) > 0);
+    let types = (0..graph.token_counts().1).map(|id| TypeId(id as u16)).filter(is_present);
     let names = Vec::from_iter(types.map(|id| Value::String(Arc::clone(graph.relationship_type_name(id)))));
     context.check_if_due()?;
     Ok(names.into())
@@ -380,7 +388,7 @@ fn degree(
 }
 
 fn relationships(node: NodeId, direction: Direction, name: Option<&str>, context: &mut Context<'_>) -> u64 {
-    context.note(|| {
+    context.record_read(|| {
         let types = name.map(|name| Arc::from([Arc::from(name)]));
         Read::Adjacency(Side { node, direction, types })
     });

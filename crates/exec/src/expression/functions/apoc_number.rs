@@ -60,7 +60,7 @@ impl NumberPattern {
             None | Some(Value::Null) => Ok(""),
             Some(value) => string_argument(function, value),
         };
-        let refuse = |why: &str| ExecError::call_failed("function", function, why);
+        let refuse = |reason: &str| ExecError::call_failed("function", function, reason);
         let separators = match text(2)? {
             "" | "en" | "ja" | "ko" | "zh" => (',', '.'),
             "da" | "de" | "es" | "it" | "nl" | "pt" | "tr" => ('.', ','),
@@ -85,7 +85,7 @@ impl NumberPattern {
             return None;
         }
         let (positive, negative) =
-            text.split_once(';').map_or((text, None), |(one, other)| (one, Some(other)));
+            text.split_once(';').map_or((text, None), |(left, right)| (left, Some(right)));
         let (prefix, digits, suffix) = split_pattern(positive)?;
         let negative = match negative.map(split_pattern) {
             Some(None) => return None,

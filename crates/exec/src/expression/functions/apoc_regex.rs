@@ -74,8 +74,9 @@ fn expand(
     context: &Context<'_>,
 ) -> Result<(), ExecError> {
     let wrong = || {
-        let why = "in a replacement, `$` begins the number or name of a group, and `\\` escapes a character";
-        ExecError::call_failed("function", "apoc.text.replace", why)
+        let reason =
+            "in a replacement, `$` begins the number or name of a group, and `\\` escapes a character";
+        ExecError::call_failed("function", "apoc.text.replace", reason)
     };
     while let Some(at) = rest.find(['$', '\\']) {
         context.check_if_ticked()?;

@@ -21,13 +21,13 @@ const FORM_ESCAPED: &AsciiSet =
 
 pub(super) static FUNCTIONS: &[Function] = &[
     strict("apoc.text.distance", 2..=2, |a, c| {
-        compared("apoc.text.distance", a, c, |one, other| {
-            Value::Integer(strsim::levenshtein(one, other) as i64)
+        compare_strings("apoc.text.distance", a, c, |left, right| {
+            Value::Integer(strsim::levenshtein(left, right) as i64)
         })
     }),
     strict("apoc.text.jarowinklerdistance", 2..=2, |a, c| {
-        compared("apoc.text.jaroWinklerDistance", a, c, |one, other| {
-            Value::Float(1.0 - strsim::jaro_winkler(one, other))
+        compare_strings("apoc.text.jaroWinklerDistance", a, c, |left, right| {
+            Value::Float(1.0 - strsim::jaro_winkler(left, right))
         })
     }),
     strict("apoc.text.urlencode", 1..=1, |a, c| {
@@ -63,14 +63,14 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let (text, at) =
             (string_argument("apoc.text.charAt", &a[0])?, integer_argument("apoc.text.charAt", &a[1])?);
         let found = usize::try_from(at).ok().and_then(|at| text.chars().nth(at));
-        Ok(found.map_or(Value::Null, |one| Value::Integer(u32::from(one).into())))
+        Ok(found.map_or(Value::Null, |character| Value::Integer(u32::from(character).into())))
     }),
     strict("apoc.text.code", 1..=1, |a, _| {
         let code = u16::try_from(integer_argument("apoc.text.code", &a[0])?)
             .ok()
             .map(u32::from)
             .and_then(char::from_u32);
-        Ok(code.map_or(Value::Null, |one| one.to_string().into()))
+        Ok(code.map_or(Value::Null, |character| character.to_string().into()))
     }),
     lenient("apoc.text.format", 2..=2, |a, c| match a {
         [Value::Null, _] | [_, Value::Null] => Ok(a[0].clone()),
@@ -84,25 +84,26 @@ pub(super) static FUNCTIONS: &[Function] = &[
 ];
 
 /// Runs an uninterruptible O(n * m) string comparison.
-fn compared(
+fn compare_strings(
     function: &str,
     arguments: &[Value],
     context: &Context<'_>,
     compare: fn(&str, &str) -> Value,
 ) -> Result<Value, ExecError> {
-    let (one, other) = (string_argument(function, &arguments[0])?, string_argument(function, &arguments[1])?);
-    let steps = one.len().saturating_mul(other.len());
+    let (left, right) =
+        (string_argument(function, &arguments[0])?, string_argument(function, &arguments[1])?);
+    let steps = left.len().saturating_mul(right.len());
     if steps > EDIT_DISTANCE_STEPS_MAX {
-        let why =
+        let reason =
             format!("the product of the lengths of the strings may be at most {EDIT_DISTANCE_STEPS_MAX}");
-        return Err(ExecError::call_failed("function", function, &why));
+        return Err(ExecError::call_failed("function", function, &reason));
     }
     if steps > QUICK_EDIT_DISTANCE_STEPS_MAX {
         context.move_to_pool_if(|| true)?;
         context.check()?;
-        context.memory.ensure((one.len() + other.len()) * size_of::<usize>())?;
+        context.memory.ensure((left.len() + right.len()) * size_of::<usize>())?;
     }
-    Ok(compare(one, other))
+    Ok(compare(left, right))
 }
 
 fn decoded(function: &str, text: &Value, alphabet: &base64::alphabet::Alphabet) -> Result<Value, ExecError> {
@@ -130,7 +131,7 @@ fn java_text(function: &str, value: &Value) -> Result<String, ExecError> {
 }
 
 fn joined(function: &str, values: &Value) -> Result<String, ExecError> {
-    as_list(values).iter().filter(|one| !one.is_null()).map(|one| java_text(function, one)).collect()
+    as_list(values).iter().filter(|item| !item.is_null()).map(|item| java_text(function, item)).collect()
 }
 
 fn sha(function: &str, values: &Value, algorithm: &'static digest::Algorithm) -> Result<Value, ExecError> {
@@ -153,13 +154,15 @@ fn format(mut rest: &str, values: &[Value], context: &Context<'_>) -> Result<Val
             'n' => Some("\n".to_owned()),
             _ => values.next().and_then(|value| formatted(value, options, letter)),
         };
-        let why = || {
+        let reason = || {
             format!(
                 "`%{options}{letter}` has no matching argument, or is not one of %s, %d, %f, %x, %X, %b, %n \
                  and %%"
             )
         };
-        out.push_str(&piece.ok_or_else(|| ExecError::call_failed("function", "apoc.text.format", &why()))?);
+        out.push_str(
+            &piece.ok_or_else(|| ExecError::call_failed("function", "apoc.text.format", &reason()))?,
+        );
         context.memory.ensure_string(out.len())?;
         rest = &after[end + 1..];
     }

@@ -32,21 +32,21 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("tofloatornull", 1..=1, |a, _| Ok(to_float(&a[0]).unwrap_or_default())),
     strict("tobooleanornull", 1..=1, |a, _| Ok(to_boolean(&a[0]).unwrap_or_default())),
     strict("tostringornull", 1..=1, |a, _| Ok(to_string(&a[0]).unwrap_or_default())),
-    strict("tointegerlist", 1..=1, |a, c| each("toIntegerList", &a[0], to_integer, c)),
-    strict("tofloatlist", 1..=1, |a, c| each("toFloatList", &a[0], to_float, c)),
-    strict("tobooleanlist", 1..=1, |a, c| each("toBooleanList", &a[0], to_boolean, c)),
-    strict("tostringlist", 1..=1, |a, c| each("toStringList", &a[0], to_string, c)),
+    strict("tointegerlist", 1..=1, |a, c| convert_list("toIntegerList", &a[0], to_integer, c)),
+    strict("tofloatlist", 1..=1, |a, c| convert_list("toFloatList", &a[0], to_float, c)),
+    strict("tobooleanlist", 1..=1, |a, c| convert_list("toBooleanList", &a[0], to_boolean, c)),
+    strict("tostringlist", 1..=1, |a, c| convert_list("toStringList", &a[0], to_string, c)),
 ];
 
 /// Converts each element of a list. An element that cannot be converted becomes null.
-fn each(
+fn convert_list(
     function: &str,
     list: &Value,
     convert: fn(&Value) -> Result<Value, ()>,
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
     if let (Value::Vector(vector), "toIntegerList" | "toFloatList") = (list, function) {
-        return each(function, &vector.coordinates().collect::<Vec<_>>().into(), convert, context);
+        return convert_list(function, &vector.coordinates().collect::<Vec<_>>().into(), convert, context);
     }
     let Value::List(items) = list else { return Err(wrong_type(function, "a List", list)) };
     context.memory.ensure_list(items.len())?;

@@ -16,7 +16,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("id", 1..=1, |a, _| match &a[0] {
         Value::Node(id) => Ok(Value::Integer(id.0 as i64)),
         Value::Relationship(id) => Ok(Value::Integer(id.0 as i64)),
-        Value::VirtualRelationship(one) => Ok(Value::Integer(one.id)),
+        Value::VirtualRelationship(relationship) => Ok(Value::Integer(relationship.id)),
         Value::Copied(copied) if let Some(id) = copied.id() => Ok(Value::Integer(id)),
         other => Err(wrong_type("id", "a Node or Relationship", other)),
     }),
@@ -29,13 +29,13 @@ pub(super) static FUNCTIONS: &[Function] = &[
     // the type of a relationship.
     strict("relationships by id", 1..=1, |a, c| {
         let mut ids: Vec<_> = ids_in(&a[0]).map(RelationshipId).collect();
-        ids.iter().for_each(|id| c.note(|| Read::Relationship(*id)));
+        ids.iter().for_each(|id| c.record_read(|| Read::Relationship(*id)));
         ids.retain(|id| c.graph().relationship(*id).is_some());
         Ok(ids.into_iter().map(Value::Relationship).collect::<Vec<_>>().into())
     }),
     strict("gds.util.asnode", 1..=1, |a, c| {
         let Some(id) = ids_in(&a[0]).map(NodeId).next() else { return Ok(Value::Null) };
-        c.note(|| Read::Node(id));
+        c.record_read(|| Read::Node(id));
         Ok(if c.graph().node_exists(id) { Value::Node(id) } else { Value::Null })
     }),
     lenient("has all labels", 2..=2, |a, c| has_labels(a, c, |mut names, is_one| names.all(is_one))),
@@ -60,25 +60,25 @@ pub(super) static FUNCTIONS: &[Function] = &[
             let type_id = ends(*id, c)?.type_id;
             Ok(Value::String(c.graph().relationship_type_name(type_id).clone()))
         }
-        Value::VirtualRelationship(one) => Ok(Value::String(Arc::clone(&one.type_name))),
-        Value::Copied(copied) if let Copied::Relationship(one) = &**copied => {
-            Ok(Value::String(Arc::clone(&one.type_name)))
+        Value::VirtualRelationship(relationship) => Ok(Value::String(Arc::clone(&relationship.type_name))),
+        Value::Copied(copied) if let Copied::Relationship(relationship) = &**copied => {
+            Ok(Value::String(Arc::clone(&relationship.type_name)))
         }
         other => Err(wrong_type("type", "a Relationship", other)),
     }),
     strict("startnode", 1..=1, |a, c| match &a[0] {
         Value::Relationship(id) => ends(*id, c).map(|ends| end_node(ends.start, c)),
-        Value::VirtualRelationship(one) => Ok(Value::Node(one.start)),
-        Value::Copied(copied) if let Copied::Relationship(one) = &**copied => {
-            end_of_copy(&one.graph, one.start, c)
+        Value::VirtualRelationship(relationship) => Ok(Value::Node(relationship.start)),
+        Value::Copied(copied) if let Copied::Relationship(relationship) = &**copied => {
+            end_of_copy(&relationship.graph, relationship.start, c)
         }
         other => Err(wrong_type("startNode", "a Relationship", other)),
     }),
     strict("endnode", 1..=1, |a, c| match &a[0] {
         Value::Relationship(id) => ends(*id, c).map(|ends| end_node(ends.end, c)),
-        Value::VirtualRelationship(one) => Ok(Value::Node(one.end)),
-        Value::Copied(copied) if let Copied::Relationship(one) = &**copied => {
-            end_of_copy(&one.graph, one.end, c)
+        Value::VirtualRelationship(relationship) => Ok(Value::Node(relationship.end)),
+        Value::Copied(copied) if let Copied::Relationship(relationship) = &**copied => {
+            end_of_copy(&relationship.graph, relationship.end, c)
         }
         other => Err(wrong_type("endNode", "a Relationship", other)),
     }),
@@ -161,7 +161,7 @@ fn stored_or_copied(copy: &Arc<Copied>, context: &mut Context<'_>) -> Value {
         && node.graph == context.caller.resources.database_uuid
     {
         let id = NodeId(node.id.cast_unsigned());
-        context.note(|| Read::Node(id));
+        context.record_read(|| Read::Node(id));
         if context.graph().node_exists(id) {
             return Value::Node(id);
         }
@@ -221,29 +221,35 @@ fn labels(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecE
 }
 
 /// Combines the comparisons of several names: `all` or `any`.
-type OfThem = fn(std::slice::Iter<'_, Arc<str>>, &dyn Fn(&Arc<str>) -> bool) -> bool;
+type NameQuantifier = fn(std::slice::Iter<'_, Arc<str>>, &dyn Fn(&Arc<str>) -> bool) -> bool;
 
-fn has_labels(arguments: &[Value], context: &mut Context<'_>, of_them: OfThem) -> Result<Value, ExecError> {
+fn has_labels(
+    arguments: &[Value],
+    context: &mut Context<'_>,
+    quantifier: NameQuantifier,
+) -> Result<Value, ExecError> {
     let names = names_in(&arguments[1])?;
     let graph = context.graph();
     let found = match &arguments[0] {
         Value::Null => return Ok(Value::Null),
         Value::Node(id) if !graph.node_exists(*id) => return Err(deleted_node(*id)),
-        Value::Node(id) => {
-            of_them(names.iter(), &|name| graph.label(name).is_some_and(|label| graph.has_label(*id, label)))
-        }
+        Value::Node(id) => quantifier(names.iter(), &|name| {
+            graph.label(name).is_some_and(|label| graph.has_label(*id, label))
+        }),
         Value::Relationship(id) => {
             let type_name = graph.relationship_type_name(ends(*id, context)?.type_id);
-            of_them(names.iter(), &|name| name == type_name)
+            quantifier(names.iter(), &|name| name == type_name)
         }
-        Value::VirtualRelationship(one) => of_them(names.iter(), &|name| *name == one.type_name),
+        Value::VirtualRelationship(relationship) => {
+            quantifier(names.iter(), &|name| *name == relationship.type_name)
+        }
         Value::Copied(copied) if copied.id().is_some() => {
             let mut own = HashSet::new();
             for name in &names {
                 context.check_if_ticked()?;
                 own.extend(copied.has_label(name).then_some(name));
             }
-            of_them(names.iter(), &|name| own.contains(name))
+            quantifier(names.iter(), &|name| own.contains(name))
         }
         other => return Err(wrong_type("label test", "a Node or Relationship", other)),
     };
@@ -289,7 +295,9 @@ pub fn element_id(value: &Value, database_uuid: &str) -> Option<Value> {
     match value {
         Value::Node(id) => Some(Value::from(format!("4:{database_uuid}:{}", id.0))),
         Value::Relationship(id) => Some(Value::from(format!("5:{database_uuid}:{}", id.0))),
-        Value::VirtualRelationship(one) => Some(Value::from(format!("5:{database_uuid}:{}", one.id))),
+        Value::VirtualRelationship(relationship) => {
+            Some(Value::from(format!("5:{database_uuid}:{}", relationship.id)))
+        }
         Value::Copied(copied) => copied.element_id().map(Value::from),
         _ => None,
     }

@@ -49,9 +49,9 @@ pub(crate) fn parse(function: &str, text: &Value, fits: fn(&Value) -> bool) -> R
     if text.trim().is_empty() {
         return Ok(Value::Null);
     }
-    let refuse = |why: &str| ExecError::call_failed("function", function, why);
+    let refuse = |reason: &str| ExecError::call_failed("function", function, reason);
     let parsed: serde_json::Value = serde_json::from_str(text).map_err(|error| refuse(&error.to_string()))?;
-    let value = from_json(parsed).map_err(|why| refuse(&why))?;
+    let value = from_json(parsed).map_err(|reason| refuse(&reason))?;
     if fits(&value) {
         Ok(value)
     } else {
@@ -130,7 +130,7 @@ fn write(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(
         Value::Map(map) => write_map(map, out, context)?,
         Value::Node(_) => write_node(value, out, context)?,
         Value::Relationship(_) => write_relationship(value, out, context)?,
-        Value::VirtualRelationship(one) => write_virtual(one, out, context)?,
+        Value::VirtualRelationship(relationship) => write_virtual(relationship, out, context)?,
         Value::Copied(copied) => write_copied(copied, out, context)?,
         Value::Path(path) => {
             let mut parts = vec![Value::Node(path.start)];
@@ -149,8 +149,8 @@ fn write(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(
 
 fn write_list(items: &[Value], out: &mut String, context: &mut Context<'_>) -> Result<(), ExecError> {
     out.push('[');
-    for (place, item) in items.iter().enumerate() {
-        out.push_str(if place > 0 { "," } else { "" });
+    for (position, item) in items.iter().enumerate() {
+        out.push_str(if position > 0 { "," } else { "" });
         write(item, out, context)?;
     }
     out.push(']');
@@ -159,8 +159,8 @@ fn write_list(items: &[Value], out: &mut String, context: &mut Context<'_>) -> R
 
 fn write_map(map: &Map, out: &mut String, context: &mut Context<'_>) -> Result<(), ExecError> {
     out.push('{');
-    for (place, (key, item)) in map.iter().enumerate() {
-        out.push_str(if place > 0 { "," } else { "" });
+    for (position, (key, item)) in map.iter().enumerate() {
+        out.push_str(if position > 0 { "," } else { "" });
         quoted(key, out, context)?;
         out.push(':');
         write(item, out, context)?;
@@ -212,17 +212,17 @@ fn write_relationship(value: &Value, out: &mut String, context: &mut Context<'_>
 }
 
 fn write_virtual(
-    one: &VirtualRelationship,
+    relationship: &VirtualRelationship,
     out: &mut String,
     context: &mut Context<'_>,
 ) -> Result<(), ExecError> {
-    out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", one.id));
-    quoted(&one.type_name, out, context)?;
-    for (name, node) in [("start", one.start), ("end", one.end)] {
+    out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", relationship.id));
+    quoted(&relationship.type_name, out, context)?;
+    for (name, node) in [("start", relationship.start), ("end", relationship.end)] {
         out.push_str(&format!(",\"{name}\":"));
         write_node(&Value::Node(node), out, context)?;
     }
-    write_properties(&Value::Map(Arc::clone(&one.properties)), out, context)?;
+    write_properties(&Value::Map(Arc::clone(&relationship.properties)), out, context)?;
     out.push('}');
     Ok(())
 }
@@ -235,20 +235,24 @@ fn write_copied(copied: &Copied, out: &mut String, context: &mut Context<'_>) ->
             let parts: Vec<_> = parts.iter().map(|part| Value::Copied(Arc::clone(part))).collect();
             return write_list(&parts, out, context);
         }
-        Copied::Node(one) => {
-            out.push_str(&node(one.id));
-            if !one.labels.is_empty() {
+        Copied::Node(copy) => {
+            out.push_str(&node(copy.id));
+            if !copy.labels.is_empty() {
                 out.push_str(",\"labels\":");
-                let labels: Vec<_> = one.labels.iter().cloned().map(Value::String).collect();
+                let labels: Vec<_> = copy.labels.iter().cloned().map(Value::String).collect();
                 write_list(&labels, out, context)?;
             }
-            &one.properties
+            &copy.properties
         }
-        Copied::Relationship(one) => {
-            out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", one.id));
-            quoted(&one.type_name, out, context)?;
-            out.push_str(&format!(",\"start\":{}}},\"end\":{}}}", node(one.start), node(one.end)));
-            &one.properties
+        Copied::Relationship(relationship) => {
+            out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", relationship.id));
+            quoted(&relationship.type_name, out, context)?;
+            out.push_str(&format!(
+                ",\"start\":{}}},\"end\":{}}}",
+                node(relationship.start),
+                node(relationship.end)
+            ));
+            &relationship.properties
         }
     };
     write_properties(&Value::Map(Arc::clone(properties)), out, context)?;
@@ -263,7 +267,9 @@ fn write_point(point: &Point, out: &mut String) {
     let names = if is_geographic { ["latitude", "longitude", "height"] } else { ["x", "y", "z"] };
     let (first, second) = if is_geographic { (point.y, point.x) } else { (point.x, point.y) };
     let third = point.z.map_or_else(|| "null".to_owned(), float);
-    let [one, two, three] = names;
+    let [x_name, y_name, z_name] = names;
     let (first, second) = (float(first), float(second));
-    out.push_str(&format!("{{\"crs\":\"{crs}\",\"{one}\":{first},\"{two}\":{second},\"{three}\":{third}}}"));
+    out.push_str(&format!(
+        "{{\"crs\":\"{crs}\",\"{x_name}\":{first},\"{y_name}\":{second},\"{z_name}\":{third}}}"
+    ));
 }

@@ -56,11 +56,11 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let items = list("apoc.coll.toSet", &a[0])?;
         c.memory.ensure_list(items.len())?;
         // Keep the first occurrence of each element.
-        let mut places: Vec<usize> = (0..items.len()).collect();
-        places.sort_by(|one, other| order(&items[*one], &items[*other]));
-        places.dedup_by(|one, kept| order(&items[*one], &items[*kept]).is_eq());
-        places.sort_unstable();
-        Ok(Value::from(places.into_iter().map(|place| items[place].clone()).collect::<Vec<_>>()))
+        let mut positions: Vec<usize> = (0..items.len()).collect();
+        positions.sort_by(|left, right| order(&items[*left], &items[*right]));
+        positions.dedup_by(|index, kept| order(&items[*index], &items[*kept]).is_eq());
+        positions.sort_unstable();
+        Ok(Value::from(positions.into_iter().map(|position| items[position].clone()).collect::<Vec<_>>()))
     }),
     strict("apoc.coll.flatten", 1..=2, |a, _| {
         let is_deep = match a.get(1) {

@@ -32,18 +32,18 @@ use std::sync::LazyLock;
 use rustc_hash::FxHashMap;
 use samyama_graph::Value;
 
-use super::shared_memory::BYTES_FREE;
+use super::shared_memory::UNTRACKED_BYTES;
 use super::{Context, check_new, value_bytes};
 use crate::ExecError;
 
 pub(crate) use self::entity::ids_in;
 pub use self::entity::{element_id, names_in};
 pub(crate) use self::list::{Range, concatenate, range_of};
-pub use self::space::{crs_name, point as point_of_map};
+pub use self::space::{crs_name, point as point_from_map};
 pub(crate) use self::string::SplitPieces;
-pub use self::temporal::{temporal_of_text, zone_offset_at_instant, zone_offset_at_local};
+pub use self::temporal::{parse_temporal, zone_offset_at_instant, zone_offset_at_local};
 pub use self::text::{coordinate_texts, excerpt, to_text};
-pub use self::uuids::uuid_of_text;
+pub use self::uuids::parse_uuid;
 
 pub(crate) use self::space::point_component;
 
@@ -84,7 +84,7 @@ impl Function {
     fn reserve_copies(&self, argument: &Value, context: &Context<'_>) -> Result<(), ExecError> {
         match argument {
             _ if !self.copies_arguments => Ok(()),
-            Value::String(text) if text.len() > BYTES_FREE => {
+            Value::String(text) if text.len() > UNTRACKED_BYTES => {
                 // Changing the case can triple the length of other characters.
                 context.memory.ensure_shared(text.len() * if text.is_ascii() { 3 } else { 8 })
             }

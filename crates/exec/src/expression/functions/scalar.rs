@@ -68,9 +68,9 @@ pub(super) static FUNCTIONS: &[Function] = &[
         context.memory.ensure(value_bytes(&a[0]))?;
         let is_unwanted = |key: &str, value: &Value| {
             value.is_null()
-                || keys.iter().any(|one| matches!(one, Value::String(one) if **one == *key))
-                || values.iter().any(|one| {
-                    identical(one, value) || matches!(one, Value::String(text) if has_text(value, text))
+                || keys.iter().any(|item| matches!(item, Value::String(item) if **item == *key))
+                || values.iter().any(|item| {
+                    identical(item, value) || matches!(item, Value::String(text) if has_text(value, text))
                 })
         };
         let mut clean = Map::new();
@@ -101,16 +101,16 @@ pub(super) static FUNCTIONS: &[Function] = &[
     }),
     strict("graph.propertiesbyname", 1..=1, |a, c| {
         let wanted = string_argument("graph.propertiesByName", &a[0])?.to_lowercase();
-        let is_it = |name: &Value| matches!(name, Value::String(name) if **name == *wanted);
-        let found = graphs(c)?.into_iter().find(|(name, _)| is_it(name));
+        let is_match = |name: &Value| matches!(name, Value::String(name) if **name == *wanted);
+        let found = graphs(c)?.into_iter().find(|(name, _)| is_match(name));
         found.map(|(_, properties)| properties).ok_or_else(|| ExecError::graph_not_found(&wanted))
     }),
     strict("db.namefromelementid", 1..=1, |a, c| {
         let id = string_argument("db.nameFromElementId", &a[0])?;
         let (names, uuid) = (c.caller.resources.database_names.as_ref(), id.split(':').nth(1));
         let name = names.zip(uuid).and_then(|(names, uuid)| names.name_of(uuid, c.caller.security));
-        let why = || format!("`{id}` is not a valid element id");
-        name.map(Value::String).ok_or_else(|| ExecError::argument_error("InvalidArgumentValue", why()))
+        let reason = || format!("`{id}` is not a valid element id");
+        name.map(Value::String).ok_or_else(|| ExecError::argument_error("InvalidArgumentValue", reason()))
     }),
     lenient("valuetype", 1..=1, |a, c| {
         // Every list element needs its own string, even if the elements are shared.
@@ -156,7 +156,7 @@ const TYPE_ORDER: [&str; 20] = [
 ];
 
 /// Returns the position of a type in `TYPE_ORDER`.
-fn place_of_type(text: &str) -> usize {
+fn type_position(text: &str) -> usize {
     let name = text.split(['<', '>', '|']).next().unwrap_or(text).trim_end().trim_end_matches(" NOT NULL");
     TYPE_ORDER.iter().position(|known| *known == name).unwrap_or(TYPE_ORDER.len())
 }
@@ -186,10 +186,10 @@ fn type_text(value: &Value) -> String {
 
 /// Returns the sort key of an element type. Types of lists are ordered by the types of their elements.
 fn list_element(text: &str) -> (Vec<usize>, &str) {
-    let (mut places, mut rest) = (vec![place_of_type(text)], text);
+    let (mut positions, mut rest) = (vec![type_position(text)], text);
     while let Some((_, element)) = rest.split_once("LIST<") {
-        places.push(place_of_type(element));
+        positions.push(type_position(element));
         rest = element;
     }
-    (places, text)
+    (positions, text)
 }

@@ -10,7 +10,7 @@ use super::{Function, float_argument, strict, wrong_type};
 use crate::ExecError;
 use crate::expression::entity_properties;
 
-const EARTH_RADIUS_METRES: f64 = 6_378_140.0;
+const EARTH_RADIUS_METERS: f64 = 6_378_140.0;
 const KEYS: [&str; 8] = ["x", "y", "z", "longitude", "latitude", "height", "srid", "crs"];
 
 pub(super) static FUNCTIONS: &[Function] = &[
@@ -34,8 +34,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
         _ => Ok(Value::Null),
     }),
     strict("box around", 2..=2, |a, _| match (&a[0], float_argument("point.distance", &a[1])) {
-        (Value::Point(centre), Ok(radius)) if radius >= 0.0 => {
-            Ok(box_around(centre, radius).map(|corner| Value::Point(Arc::new(corner))).to_vec().into())
+        (Value::Point(center), Ok(radius)) if radius >= 0.0 => {
+            Ok(box_around(center, radius).map(|corner| Value::Point(Arc::new(corner))).to_vec().into())
         }
         _ => Ok(Value::Null),
     }),
@@ -65,7 +65,7 @@ pub fn point(map: &Map) -> Result<Point, ExecError> {
     if geographic && matches!(u32::try_from(srid), Ok(Point::CARTESIAN | Point::CARTESIAN_3D)) {
         return Err(invalid("longitude and latitude are not valid in a cartesian system: use x and y"));
     }
-    Point::new(srid, x, y, z).map_err(|why| invalid(why.to_string()))
+    Point::new(srid, x, y, z).map_err(|reason| invalid(reason.to_string()))
 }
 
 fn srid(map: &Map, geographic: bool, three_dimensional: bool) -> Result<i64, ExecError> {
@@ -108,27 +108,27 @@ fn distance(a: &Point, b: &Point) -> Option<f64> {
     let haversine = |angle: f64| (angle / 2.0).sin().powi(2);
     let h = haversine(lat_b - lat_a) + lat_a.cos() * lat_b.cos() * haversine((b.x - a.x).to_radians());
     let mean_height = (a.z.unwrap_or(0.0) + b.z.unwrap_or(0.0)) / 2.0;
-    let surface = 2.0 * (EARTH_RADIUS_METRES + mean_height) * h.sqrt().min(1.0).asin();
+    let surface = 2.0 * (EARTH_RADIUS_METERS + mean_height) * h.sqrt().min(1.0).asin();
     Some((surface.powi(2) + height.powi(2)).sqrt())
 }
 
 /// Returns the corners of a box that contains all points within a distance, with a margin for rounding.
-fn box_around(centre: &Point, radius: f64) -> [Point; 2] {
+fn box_around(center: &Point, radius: f64) -> [Point; 2] {
     let corners = |[west, east]: [f64; 2], dy: f64| {
-        [Point { x: west, y: centre.y - dy, ..*centre }, Point { x: east, y: centre.y + dy, ..*centre }]
+        [Point { x: west, y: center.y - dy, ..*center }, Point { x: east, y: center.y + dy, ..*center }]
     };
     let (radius, all) = (radius * (1.0 + 1e-6) + 1e-6, [f64::NEG_INFINITY, f64::INFINITY]);
-    if !centre.is_geographic() {
-        return corners([centre.x - radius, centre.x + radius], radius);
+    if !center.is_geographic() {
+        return corners([center.x - radius, center.x + radius], radius);
     }
     // The same distance spans a wider angle at lower altitude.
-    let depth = centre.z.map_or(0.0, |z| radius - z);
-    let angle = radius / (EARTH_RADIUS_METRES - depth).max(0.0);
-    if centre.y.abs() + angle.to_degrees() >= 89.0 {
+    let depth = center.z.map_or(0.0, |z| radius - z);
+    let angle = radius / (EARTH_RADIUS_METERS - depth).max(0.0);
+    if center.y.abs() + angle.to_degrees() >= 89.0 {
         return corners(all, angle.to_degrees());
     }
-    let dx = (angle.sin() / centre.y.to_radians().cos()).asin().to_degrees();
-    corners([centre.x - dx, centre.x + dx].map(|x| (x + 180.0).rem_euclid(360.0) - 180.0), angle.to_degrees())
+    let dx = (angle.sin() / center.y.to_radians().cos()).asin().to_degrees();
+    corners([center.x - dx, center.x + dx].map(|x| (x + 180.0).rem_euclid(360.0) - 180.0), angle.to_degrees())
 }
 
 /// Returns whether a point is in a box. If the western edge of a geographic box is greater than its eastern

@@ -85,10 +85,10 @@ fn write(value: &Value, out: &mut String, bytes_max: usize) {
         }
         Value::Node(id) => out.push_str(&format!("({})", id.0)),
         Value::Relationship(id) => out.push_str(&format!("[{}]", id.0)),
-        Value::VirtualRelationship(one) => out.push_str(&format!("[{}]", one.id)),
+        Value::VirtualRelationship(relationship) => out.push_str(&format!("[{}]", relationship.id)),
         Value::Copied(copied) => match &**copied {
             Copied::Node(node) => out.push_str(&format!("({})", node.id)),
-            Copied::Relationship(one) => out.push_str(&format!("[{}]", one.id)),
+            Copied::Relationship(relationship) => out.push_str(&format!("[{}]", relationship.id)),
             Copied::Path(parts) => {
                 parts.iter().for_each(|part| write(&Value::Copied(Arc::clone(part)), out, bytes_max));
             }

@@ -28,7 +28,7 @@ fn construct(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, Ex
             let now_ms = (context.clock_and_seed.statement_ns / 1_000_000) as u64;
             Builder::from_unix_timestamp_millis(now_ms, &random).into_uuid()
         }
-        [text] => return uuid_of_text(string_argument("uuid", text)?),
+        [text] => return parse_uuid(string_argument("uuid", text)?),
         [high, low, ..] => {
             let bits = |half| integer_argument("uuid", half).map(i64::cast_unsigned);
             Uuid::from_u64_pair(bits(high)?, bits(low)?)
@@ -41,7 +41,7 @@ fn construct(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, Ex
 ///
 /// # Errors
 /// The string is not in that format.
-pub fn uuid_of_text(text: &str) -> Result<Value, ExecError> {
+pub fn parse_uuid(text: &str) -> Result<Value, ExecError> {
     let parsed = text.parse::<uuid::fmt::Hyphenated>().map_err(|_| {
         let example = "550e8400-e29b-41d4-a716-446655440000";
         ExecError::argument_error(

@@ -11,7 +11,7 @@ use super::{Function, lenient, string_argument, wrong_type};
 use crate::ExecError;
 
 /// Substitution stops once the message reaches this length.
-const FILLED_BYTES_MAX: usize = 64 << 10;
+const FORMATTED_BYTES_MAX: usize = 64 << 10;
 
 pub(super) static FUNCTIONS: &[Function] = &[lenient("apoc.util.validatepredicate", 3..=3, |a, _| {
     validate("function", "apoc.util.validatePredicate", a)?;
@@ -33,16 +33,16 @@ pub fn validate(what: &str, name: &str, arguments: &[Value]) -> Result<(), ExecE
         Value::List(items) => &items[..],
         other => return Err(wrong_type(name, "a List", other)),
     };
-    Err(ExecError::call_failed(what, name, &filled(message, parameters)))
+    Err(ExecError::call_failed(what, name, &format_message(message, parameters)))
 }
 
 /// Replaces `%s`, `%d`, `%b` and `%f` in a message by the parameters, in order. A placeholder without a
 /// parameter stays as it is.
-fn filled(message: &str, parameters: &[Value]) -> String {
+fn format_message(message: &str, parameters: &[Value]) -> String {
     let mut text = String::new();
     let mut parameters = parameters.iter();
     let mut rest = message;
-    while let Some((before, after)) = rest.split_once('%').filter(|_| text.len() < FILLED_BYTES_MAX) {
+    while let Some((before, after)) = rest.split_once('%').filter(|_| text.len() < FORMATTED_BYTES_MAX) {
         text.push_str(before);
         let value = match after.as_bytes().first() {
             Some(b'%') => Some("%".to_owned()),

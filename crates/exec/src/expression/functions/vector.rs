@@ -19,9 +19,9 @@ pub(super) static FUNCTIONS: &[Function] = &[
     }),
     strict("vector_distance", 3..=3, |a, _| {
         let name = "vector_distance";
-        let (one, other) = (vector_argument(name, &a[0])?, vector_argument(name, &a[1])?);
-        check_dimensions(name, one.dimension(), other.dimension())?;
-        distance(string_argument(name, &a[2])?, &one.floats().zip(other.floats()).collect::<Vec<_>>())
+        let (left, right) = (vector_argument(name, &a[0])?, vector_argument(name, &a[1])?);
+        check_dimensions(name, left.dimension(), right.dimension())?;
+        distance(string_argument(name, &a[2])?, &left.floats().zip(right.floats()).collect::<Vec<_>>())
     }),
     strict("vector_norm", 2..=2, |a, _| {
         let pairs: Vec<_> = vector_argument("vector_norm", &a[0])?.floats().map(|x| (x, 0.0)).collect();
@@ -37,11 +37,11 @@ fn vector_argument<'v>(function: &str, value: &'v Value) -> Result<&'v TypedVect
     if let Value::Vector(vector) = value { Ok(vector) } else { Err(wrong_type(function, "a Vector", value)) }
 }
 
-fn check_dimensions(name: &str, one: usize, other: usize) -> Result<(), ExecError> {
-    if one == other {
+fn check_dimensions(name: &str, left: usize, right: usize) -> Result<(), ExecError> {
+    if left == right {
         return Ok(());
     }
-    Err(invalid(format!("{name}() requires vectors of equal length, got {one} and {other}")))
+    Err(invalid(format!("{name}() requires vectors of equal length, got {left} and {right}")))
 }
 
 /// Computes `vector(numbers, dimension, coordinateType)`.
@@ -63,10 +63,10 @@ fn construct(a: &[Value]) -> Result<Value, ExecError> {
         let message = format!("vector() expected exactly {dimension} coordinates");
         return Err(ExecError::type_error("InvalidArgumentValue", message));
     }
-    TypedVector::from_numbers(coordinate_type, numbers).map(Value::from).map_err(|why| match why {
-        InvalidVector::OutOfRange(_) => ExecError::integer_overflow(why.to_string()),
-        InvalidVector::NotANumber(_) => ExecError::type_error("InvalidArgumentValue", why.to_string()),
-        _ => invalid(why.to_string()),
+    TypedVector::from_numbers(coordinate_type, numbers).map(Value::from).map_err(|reason| match reason {
+        InvalidVector::OutOfRange(_) => ExecError::integer_overflow(reason.to_string()),
+        InvalidVector::NotANumber(_) => ExecError::type_error("InvalidArgumentValue", reason.to_string()),
+        _ => invalid(reason.to_string()),
     })
 }
 
@@ -101,9 +101,9 @@ fn similarity(name: &str, a: &[Value], kind: vector::Similarity) -> Result<Value
         vector::components(value)
             .ok_or_else(|| wrong_type(name, "a List of finite numbers that are not all 0", value))
     };
-    let (one, other) = (read(&a[0])?, read(&a[1])?);
-    check_dimensions(name, one.len(), other.len())?;
-    kind.score(&one, &other)
+    let (left, right) = (read(&a[0])?, read(&a[1])?);
+    check_dimensions(name, left.len(), right.len())?;
+    kind.score(&left, &right)
         .map(Value::Float)
         .ok_or_else(|| invalid(format!("{name}() is not defined for a vector of zeros")))
 }

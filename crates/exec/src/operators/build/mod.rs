@@ -134,7 +134,7 @@ impl<'p> OperatorBuilder<'p> {
         let given = o.parameters.iter().filter_map(|name| {
             self.parameters.named.get(name).map(|value| (Arc::clone(name), value.clone()))
         });
-        let question = GraphQueryTemplate {
+        let template = GraphQueryTemplate {
             parameters: Arc::new(Map::from_pairs(given)),
             text: with_literals(&o.text, self.parameters)?,
             graph: self.compile(&o.graph)?,
@@ -145,9 +145,9 @@ impl<'p> OperatorBuilder<'p> {
         };
         let (input, slots) = (self.build(&o.input)?, slots(&o.slots));
         Ok(if o.once {
-            Box::new(RunOnGraphOnce::new(input, question, slots))
+            Box::new(RunOnGraphOnce::new(input, template, slots))
         } else {
-            Box::new(RunOnGraph::new(input, question, slots))
+            Box::new(RunOnGraph::new(input, template, slots))
         })
     }
 
@@ -188,10 +188,10 @@ impl<'p> OperatorBuilder<'p> {
             Plan::NodeIndexSeek(o) => self.index_seek(o)?,
             Plan::RelationshipIndexSeek(o) => self.relationship_seek(o)?,
             Plan::RelationshipScan(o) => {
-                let (types, places) =
+                let (types, positions) =
                     (self.types(&o.types), [slot(o.relationship), slot(o.start), slot(o.end)]);
                 let bounds = self.id_bounds(o.ids.as_ref())?;
-                Box::new(RelationshipScan::new(self.build(&o.input)?, places, types, o.direction, bounds))
+                Box::new(RelationshipScan::new(self.build(&o.input)?, positions, types, o.direction, bounds))
             }
             Plan::Expand(o) => Box::new(Expand {
                 from: slot(o.from),

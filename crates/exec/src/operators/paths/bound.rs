@@ -90,7 +90,7 @@ impl Bound {
     fn walk_along(&self, start: NodeId, ids: &[RelationshipId], context: &mut Context<'_>) -> Option<NodeId> {
         let mut at = start;
         for id in ids {
-            context.note(|| Read::Relationship(*id));
+            context.record_read(|| Read::Relationship(*id));
             let ends = context.graph().relationship(*id)?;
             at = self.walk.sides(context).other_end(at, ends)?;
         }
@@ -107,8 +107,8 @@ impl RowOperator for Bound {
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         loop {
             if let Some((start, end)) = self.pairs.pop() {
-                context.note(|| Read::Node(start));
-                context.note(|| Read::Node(end));
+                context.record_read(|| Read::Node(start));
+                context.record_read(|| Read::Node(end));
                 row[self.start] = Value::Node(start);
                 row[self.end] = Value::Node(end);
                 return Ok(true);

@@ -16,7 +16,7 @@ use crate::expression::{Context, Expression};
 use crate::operators::walk::{Hop, TraversalStep, Walk};
 
 /// A bitmask of satisfied conditions.
-type Fulfilled = u8;
+type Satisfied = u8;
 
 /// Maximum number of conditions that the search considers. The filter above this operator checks
 /// all of them in any case.
@@ -38,7 +38,7 @@ impl HopConditions<'_> {
     }
 
     /// Returns the set of all these conditions.
-    fn all(&self) -> Fulfilled {
+    fn all(&self) -> Satisfied {
         (1 << self.conditions().len()) - 1
     }
 }
@@ -52,21 +52,21 @@ pub(crate) struct PathEnumerator {
     length: u64,
     pub(super) max: u64,
     /// Whether there may be paths that are longer than `length`.
-    goes_on: bool,
+    has_more: bool,
     /// The distance from a node to the end, for each set of conditions satisfied along the route.
-    distances: FxHashMap<(NodeId, Fulfilled), u64>,
+    distances: FxHashMap<(NodeId, Satisfied), u64>,
     /// The conditions that each relationship satisfies. None if the relationship is not allowed.
-    known: FxHashMap<RelationshipId, Option<Fulfilled>>,
+    known: FxHashMap<RelationshipId, Option<Satisfied>>,
     /// The relationships of the current path.
     trail: Vec<RelationshipId>,
     frames: Vec<Frame>,
 }
 
-/// The steps from one node of the current path. `fulfilled` holds the conditions satisfied up to this node.
+/// The steps from one node of the current path. `satisfied` holds the conditions satisfied up to this node.
 struct Frame {
     steps: Vec<TraversalStep>,
     at: usize,
-    fulfilled: Fulfilled,
+    satisfied: Satisfied,
 }
 
 impl PathEnumerator {
@@ -78,7 +78,7 @@ impl PathEnumerator {
             walk,
             length: length.max(1) - 1,
             max,
-            goes_on: true,
+            has_more: true,
             distances: FxHashMap::default(),
             known: FxHashMap::default(),
             trail: Vec::new(),
@@ -89,7 +89,7 @@ impl PathEnumerator {
     /// Returns the next path, or None if there are no more.
     pub(crate) fn next(
         &mut self,
-        asked: &HopConditions<'_>,
+        requested: &HopConditions<'_>,
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<Option<Vec<RelationshipId>>, ExecError> {
@@ -97,11 +97,11 @@ impl PathEnumerator {
             return Ok(None);
         }
         if self.distances.is_empty() {
-            self.measure(asked, row, context)?;
+            self.measure(requested, row, context)?;
         }
         loop {
             let Some(frame) = self.frames.last_mut() else {
-                if !self.begin_round(asked, context) {
+                if !self.begin_round(requested, context) {
                     return Ok(None);
                 }
                 continue;
@@ -112,59 +112,59 @@ impl PathEnumerator {
                 continue;
             };
             frame.at += 1;
-            let before = frame.fulfilled;
+            let before = frame.satisfied;
             context.step()?;
             if self.trail.contains(&step.relationship) {
                 continue;
             }
-            let Some(more) = self.fulfilled_by(step.relationship, asked, row, context)? else { continue };
-            let fulfilled = before | more;
-            let Some(left) = self.distance(step.neighbour, fulfilled, asked.all()) else { continue };
+            let Some(more) = self.satisfied_by(step.relationship, requested, row, context)? else { continue };
+            let satisfied = before | more;
+            let Some(left) = self.distance(step.neighbor, satisfied, requested.all()) else { continue };
             let walked = self.trail.len() as u64 + 1;
             if walked + left > self.length {
-                self.goes_on = true;
+                self.has_more = true;
             } else if walked == self.length {
-                self.goes_on = true;
+                self.has_more = true;
                 let mut path = self.trail.clone();
                 path.push(step.relationship);
                 return Ok(Some(path));
             } else {
                 self.trail.push(step.relationship);
-                self.push_frame(step.neighbour, fulfilled, context);
+                self.push_frame(step.neighbor, satisfied, context);
             }
         }
     }
 
     /// Advances to the next length. Returns false if no longer paths exist.
-    fn begin_round(&mut self, asked: &HopConditions<'_>, context: &mut Context<'_>) -> bool {
-        let Some(nearest) = self.distance(self.from, 0, asked.all()) else { return false };
+    fn begin_round(&mut self, requested: &HopConditions<'_>, context: &mut Context<'_>) -> bool {
+        let Some(nearest) = self.distance(self.from, 0, requested.all()) else { return false };
         self.length = (self.length + 1).max(nearest);
-        if !self.goes_on || self.length > self.max {
+        if !self.has_more || self.length > self.max {
             return false;
         }
-        self.goes_on = false;
+        self.has_more = false;
         self.push_frame(self.from, 0, context);
         true
     }
 
-    fn push_frame(&mut self, from: NodeId, fulfilled: Fulfilled, context: &mut Context<'_>) {
+    fn push_frame(&mut self, from: NodeId, satisfied: Satisfied, context: &mut Context<'_>) {
         let mut steps = Vec::new();
         self.walk.steps_from(from, context, &mut steps);
-        self.frames.push(Frame { steps, at: 0, fulfilled });
+        self.frames.push(Frame { steps, at: 0, satisfied });
     }
 
     /// Returns the shortest distance from a node to the end that satisfies all remaining conditions.
-    fn distance(&self, node: NodeId, fulfilled: Fulfilled, all: Fulfilled) -> Option<u64> {
+    fn distance(&self, node: NodeId, satisfied: Satisfied, all: Satisfied) -> Option<u64> {
         (0..=all)
-            .filter(|on_the_way| fulfilled | on_the_way == all)
-            .filter_map(|on_the_way| self.distances.get(&(node, on_the_way)).copied())
+            .filter(|en_route| satisfied | en_route == all)
+            .filter_map(|en_route| self.distances.get(&(node, en_route)).copied())
             .min()
     }
 
     /// Computes `distances` by a breadth-first search backwards from the end node.
     fn measure(
         &mut self,
-        asked: &HopConditions<'_>,
+        requested: &HopConditions<'_>,
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<(), ExecError> {
@@ -172,15 +172,15 @@ impl PathEnumerator {
         self.distances.insert((self.to, 0), 0);
         let (mut layer, mut next, mut steps) = (vec![(self.to, 0)], Vec::new(), Vec::new());
         for distance in 1..=self.max {
-            for (node, fulfilled) in layer.drain(..) {
+            for (node, satisfied) in layer.drain(..) {
                 steps.clear();
                 back.steps_from(node, context, &mut steps);
                 for step in &steps {
                     context.step()?;
-                    let Some(more) = self.fulfilled_by(step.relationship, asked, row, context)? else {
+                    let Some(more) = self.satisfied_by(step.relationship, requested, row, context)? else {
                         continue;
                     };
-                    let reached = (step.neighbour, fulfilled | more);
+                    let reached = (step.neighbor, satisfied | more);
                     if let Entry::Vacant(entry) = self.distances.entry(reached) {
                         context.memory.track()?;
                         entry.insert(distance);
@@ -197,23 +197,23 @@ impl PathEnumerator {
     }
 
     /// Returns the conditions that a relationship satisfies, or None if it is not allowed.
-    fn fulfilled_by(
+    fn satisfied_by(
         &mut self,
         relationship: RelationshipId,
-        asked: &HopConditions<'_>,
+        requested: &HopConditions<'_>,
         row: &mut [Value],
         context: &mut Context<'_>,
-    ) -> Result<Option<Fulfilled>, ExecError> {
+    ) -> Result<Option<Satisfied>, ExecError> {
         if let Some(known) = self.known.get(&relationship) {
             return Ok(*known);
         }
-        let found = if Hop::allows(asked.hop, relationship, row, context)? {
+        let found = if Hop::allows(requested.hop, relationship, row, context)? {
             // `Hop::allows` has written the relationship to its slot.
-            let mut fulfilled = 0;
-            for (place, condition) in asked.conditions().iter().enumerate() {
-                fulfilled |= u8::from(condition.holds(row, context)?) << place;
+            let mut satisfied = 0;
+            for (position, condition) in requested.conditions().iter().enumerate() {
+                satisfied |= u8::from(condition.holds(row, context)?) << position;
             }
-            Some(fulfilled)
+            Some(satisfied)
         } else {
             None
         };

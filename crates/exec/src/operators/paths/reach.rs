@@ -32,7 +32,7 @@ pub(crate) struct Reach<'a> {
 
 /// How the search first reached a node.
 #[derive(Clone, Copy)]
-struct Way {
+struct FirstVisit {
     depth: u64,
     /// The first and the last relationship of the path to the node. None for the start.
     branch: Option<RelationshipId>,
@@ -79,19 +79,19 @@ impl Reach<'_> {
                 return Ok(ends);
             }
         }
-        let mut ways = FxHashMap::default();
-        ways.insert(from, Way { depth: 0, branch: None, last: None });
+        let mut arrivals = FxHashMap::default();
+        arrivals.insert(from, FirstVisit { depth: 0, branch: None, last: None });
         let (mut layer, mut next, mut steps) = (vec![from], Vec::new(), Vec::new());
         for depth in 1..=self.max {
             // Arrivals are tracked only to find a cycle through the start. A large search is several times
             // faster without them.
             if !back && layer.len() > 2 {
                 let mut visited = Visited::default();
-                ways.into_keys().for_each(|node| visited.insert(node));
+                arrivals.into_keys().for_each(|node| visited.insert(node));
                 return self.finish(Rest { visited, layer, depth, ends }, row, context);
             }
             for node in layer.drain(..) {
-                let way = ways[&node];
+                let arrival = arrivals[&node];
                 steps.clear();
                 self.walk.steps_from(node, context, &mut steps);
                 context.steps(steps.len())?;
@@ -99,23 +99,23 @@ impl Reach<'_> {
                     if !self.allows(step.relationship, row, context)? {
                         continue;
                     }
-                    let branch = way.branch.or(Some(step.relationship));
-                    let known = ways.get(&step.neighbour).copied();
+                    let branch = arrival.branch.or(Some(step.relationship));
+                    let known = arrivals.get(&step.neighbor).copied();
                     if known.is_none() {
                         context.memory.track()?;
                         let last = Some(step.relationship);
-                        ways.insert(step.neighbour, Way { depth, branch, last });
-                        next.push(step.neighbour);
+                        arrivals.insert(step.neighbor, FirstVisit { depth, branch, last });
+                        next.push(step.neighbor);
                     }
                     let closes = back
                         && known.is_some_and(|known| {
-                            self.closes(way, branch, step.relationship, step.neighbour == from, known)
+                            self.closes(arrival, branch, step.relationship, step.neighbor == from, known)
                         });
                     if closes {
                         back = false;
                         ends.push(from);
                     } else if known.is_none() {
-                        ends.push(step.neighbour);
+                        ends.push(step.neighbor);
                     } else {
                         continue;
                     }
@@ -147,10 +147,10 @@ impl Reach<'_> {
                 self.walk.steps_from(node, context, &mut steps);
                 context.steps(steps.len())?;
                 for step in &steps {
-                    if !visited.contains(step.neighbour) && self.allows(step.relationship, row, context)? {
-                        visited.insert(step.neighbour);
-                        ends.push(step.neighbour);
-                        if self.goal == Some(step.neighbour) {
+                    if !visited.contains(step.neighbor) && self.allows(step.relationship, row, context)? {
+                        visited.insert(step.neighbor);
+                        ends.push(step.neighbor);
+                        if self.goal == Some(step.neighbor) {
                             return Ok(ends);
                         }
                     }
@@ -181,11 +181,11 @@ impl Reach<'_> {
     /// that is not longer than `max`.
     fn closes(
         &self,
-        way: Way,
+        arrival: FirstVisit,
         branch: Option<RelationshipId>,
         relationship: RelationshipId,
         is_start: bool,
-        known: Way,
+        known: FirstVisit,
     ) -> bool {
         if self.walk.direction != PatternDirection::Both {
             return is_start;
@@ -193,10 +193,10 @@ impl Reach<'_> {
         let is_other = if is_start {
             // The path returns to the start. It must not do so over the relationship on
             // which it reached this node.
-            way.last != Some(relationship)
+            arrival.last != Some(relationship)
         } else {
             known.branch != branch
         };
-        is_other && way.depth + known.depth < self.max
+        is_other && arrival.depth + known.depth < self.max
     }
 }

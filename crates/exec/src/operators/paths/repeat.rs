@@ -128,7 +128,7 @@ impl RowOperator for Repeat {
                 if rounds < self.min || (self.into && wanted != Some(node)) {
                     continue;
                 }
-                context.note(|| Read::Node(node));
+                context.record_read(|| Read::Node(node));
                 if !self.into {
                     row[self.to] = Value::Node(node);
                 }

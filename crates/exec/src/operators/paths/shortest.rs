@@ -56,8 +56,8 @@ impl Shortest {
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<(), ExecError> {
-        let mut ahead = SearchFrontier::new(from, self.walk.clone());
-        let mut behind = SearchFrontier::new(to, self.walk.reversed());
+        let mut forward = SearchFrontier::new(from, self.walk.clone());
+        let mut backward = SearchFrontier::new(to, self.walk.reversed());
         let search = ShortestSearch {
             all: self.all,
             bound: length_max(self.max, &self.longest, row, context)?,
@@ -65,25 +65,25 @@ impl Shortest {
         };
         let mut meeting = if from == to { vec![from] } else { Vec::new() };
         while meeting.is_empty()
-            && ahead.depth + behind.depth < search.bound
-            && !ahead.layer.is_empty()
-            && !behind.layer.is_empty()
+            && forward.depth + backward.depth < search.bound
+            && !forward.layer.is_empty()
+            && !backward.layer.is_empty()
         {
-            let (near, far) = if ahead.is_cheaper_than(&behind, context) {
-                (&mut ahead, &behind)
+            let (near, far) = if forward.is_cheaper_than(&backward, context) {
+                (&mut forward, &backward)
             } else {
-                (&mut behind, &ahead)
+                (&mut backward, &forward)
             };
             meeting = search.grow(near, far, row, context)?;
         }
-        let length = ahead.depth + behind.depth;
+        let length = forward.depth + backward.depth;
         if !meeting.is_empty() && length >= self.min {
             // Unless all shortest paths were requested, there may be more paths of the same length.
             let others = || {
                 PathEnumerator::new(from, to, self.walk.clone(), length + u64::from(self.all), search.bound)
             };
             self.others = (self.longer && from != to).then(others);
-            self.paths = Some(MeetingPaths { sides: [ahead, behind], meeting, choices: Vec::new() });
+            self.paths = Some(MeetingPaths { sides: [forward, backward], meeting, choices: Vec::new() });
         }
         Ok(())
     }
@@ -168,16 +168,16 @@ impl ShortestSearch<'_> {
             near.walk.steps_from(node, context, &mut steps);
             context.steps(steps.len())?;
             for step in &steps {
-                if (is_last && !far.reached.contains_key(&step.neighbour))
+                if (is_last && !far.reached.contains_key(&step.neighbor))
                     || !Hop::allows(self.hop, step.relationship, row, context)?
                 {
                     continue;
                 }
                 let depth = near.depth;
-                let entry = near.reached.entry(step.neighbour).or_insert_with(|| {
-                    next.push(step.neighbour);
-                    if far.reached.contains_key(&step.neighbour) {
-                        meeting.push(step.neighbour);
+                let entry = near.reached.entry(step.neighbor).or_insert_with(|| {
+                    next.push(step.neighbor);
+                    if far.reached.contains_key(&step.neighbor) {
+                        meeting.push(step.neighbor);
                     }
                     (depth, SmallVec::new())
                 });

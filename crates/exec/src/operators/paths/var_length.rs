@@ -116,10 +116,10 @@ impl VarLength {
             let length = self.search.trail.len() as u64;
             if length < self.search.max {
                 context.memory.track()?;
-                self.push_frame(step.neighbour, context);
+                self.push_frame(step.neighbor, context);
             }
             if length >= self.min {
-                return Ok(Some(step.neighbour));
+                return Ok(Some(step.neighbor));
             }
         }
     }
@@ -151,7 +151,7 @@ impl RowOperator for VarLength {
                         continue;
                     }
                 } else {
-                    context.note(|| Read::Node(end));
+                    context.record_read(|| Read::Node(end));
                     row[self.to] = Value::Node(end);
                 }
                 if let Some(slot) = self.relationships {

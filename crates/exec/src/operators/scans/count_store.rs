@@ -26,19 +26,19 @@ impl CountStore {
         if self.kind == CountKind::Nodes {
             return Ok(match &self.label {
                 None => {
-                    context.note(|| Read::AllNodes);
+                    context.record_read(|| Read::AllNodes);
                     context.graph().node_count()
                 }
                 Some(name) => {
-                    context.note(|| Read::Label(Arc::clone(name)));
+                    context.record_read(|| Read::Label(Arc::clone(name)));
                     let graph = context.graph();
                     graph.label(name).map_or(0, |label| graph.label_count(label))
                 }
             });
         }
-        self.types.note_all(context);
+        self.types.record_type_read(context);
         if let Some((name, _)) = &self.end {
-            context.note(|| Read::Label(Arc::clone(name)));
+            context.record_read(|| Read::Label(Arc::clone(name)));
         }
         let types = self.types.resolve(context);
         let graph = context.graph();

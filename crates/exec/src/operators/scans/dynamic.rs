@@ -55,7 +55,7 @@ impl DynamicLookup {
             positions.iter().map(|at| self.values[*at].evaluate(row, context)).collect::<Result<_, _>>()?;
         let range = IndexRange { equal, ..IndexRange::default() };
         context.graph_with_index(index)?.index_seek(index, &range, &mut found);
-        context.note(|| {
+        context.record_read(|| {
             let keys = positions.iter().map(|at| Arc::clone(&self.keys[*at])).collect();
             Read::NodesMatching(Some(Arc::clone(label)), Lookup { keys, range })
         });

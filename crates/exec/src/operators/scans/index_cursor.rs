@@ -13,7 +13,7 @@ use smallvec::SmallVec;
 use crate::ExecError;
 use crate::expression::Context;
 use crate::interruptible::sort_interruptibly;
-use crate::reads::conditions::fulfils;
+use crate::reads::conditions::satisfies;
 
 /// The initial fetch size. `PROFILE` counts one hit per this many entries.
 const FIRST_COUNT: usize = 64;
@@ -119,7 +119,7 @@ impl Target {
             if range.equal.iter().any(|value| matches!(value, Value::List(_) | Value::Map(_))) {
                 graph.index_seek(index, range, out);
                 let candidates = out.split_off(before);
-                out.extend(candidates.into_iter().filter(|id| fulfils(&self.values(graph, *id), range)));
+                out.extend(candidates.into_iter().filter(|id| satisfies(&self.values(graph, *id), range)));
             } else {
                 graph.first_in_index(index, range, descending, count - before, out);
             }
@@ -152,7 +152,7 @@ impl Target {
             let at = ranges.partition_point(|range| {
                 range.equal.first().is_some_and(|wanted| order(wanted, &values[0]).is_lt())
             });
-            if ranges.get(at).is_some_and(|range| fulfils(&values, range)) {
+            if ranges.get(at).is_some_and(|range| satisfies(&values, range)) {
                 found.push((values.swap_remove(0), id));
             }
         }

@@ -80,12 +80,14 @@ fn links_at(slot: u32, plan: &Operator, graph: &Graph) -> Vec<(Direction, TypeId
             Operator::Merge(o) => &o.relationships[..],
             _ => &[],
         };
-        for one in created {
-            let Some(type_id) = one.type_name.as_ref().and_then(|name| graph.relationship_type(name)) else {
+        for relationship in created {
+            let Some(type_id) =
+                relationship.type_name.as_ref().and_then(|name| graph.relationship_type(name))
+            else {
                 continue;
             };
-            links.extend((one.start == slot).then_some((Direction::Outgoing, type_id)));
-            links.extend((one.end == slot).then_some((Direction::Incoming, type_id)));
+            links.extend((relationship.start == slot).then_some((Direction::Outgoing, type_id)));
+            links.extend((relationship.end == slot).then_some((Direction::Incoming, type_id)));
         }
     });
     links

@@ -32,7 +32,7 @@ impl RelationshipIndexSeek {
     fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         let ranges = self.predicates.ranges(row, context)?;
         for range in &ranges {
-            context.note(|| {
+            context.record_read(|| {
                 Read::RelationshipsMatching(
                     Arc::clone(&self.type_name),
                     Lookup { keys: Arc::clone(&self.keys), range: range.clone() },

@@ -13,7 +13,7 @@ use crate::expression::{Context, Expression};
 use crate::operators::walk::{Types, write_relationship};
 use crate::operators::{RowOperator, Source};
 use crate::plan::PatternDirection;
-use crate::reads::conditions::{ScanCondition, fulfils, lookups_of};
+use crate::reads::conditions::{ScanCondition, lookups_of, satisfies};
 use crate::{ExecError, Lookup, Read};
 
 /// How many ids are read from the store at a time.
@@ -74,7 +74,7 @@ impl NodeScan {
             NodeSelection::Dynamic(lookup) => lookup.candidates(row, context)?,
             NodeSelection::ByIds(ids) => {
                 let mut ids: Vec<_> = ids_in(&ids.evaluate_with_scratch(row, context)?).map(NodeId).collect();
-                ids.iter().for_each(|id| context.note(|| Read::Node(*id)));
+                ids.iter().for_each(|id| context.record_read(|| Read::Node(*id)));
                 ids.retain(|id| context.graph().node_exists(*id));
                 Candidates::Found(ids)
             }
@@ -87,9 +87,9 @@ impl NodeScan {
                     .then(|| lookups_of(&self.conditions, |value| value.evaluate(row, context).ok()));
                 match &self.lookups {
                     Some(lookups) => lookups.iter().for_each(|lookup| {
-                        context.note(|| Read::NodesMatching(label.clone(), lookup.clone()))
+                        context.record_read(|| Read::NodesMatching(label.clone(), lookup.clone()))
                     }),
-                    None => context.note(|| label.clone().map_or(Read::AllNodes, Read::Label)),
+                    None => context.record_read(|| label.clone().map_or(Read::AllNodes, Read::Label)),
                 }
                 (self.label, self.next) = (label, Some(NodeId(self.range.first)));
             }
@@ -127,7 +127,7 @@ impl NodeScan {
                 let values: SmallVec<[Value; 2]> =
                     keys.iter().map(|key| graph.node_property(id, *key)).collect();
                 self.found[kept] = id;
-                kept += usize::from(lookups.iter().any(|lookup| fulfils(&values, &lookup.range)));
+                kept += usize::from(lookups.iter().any(|lookup| satisfies(&values, &lookup.range)));
             }
         }
         self.found.truncate(kept);
@@ -149,7 +149,7 @@ impl RowOperator for NodeScan {
             if let Some(id) = self.found.get(self.at) {
                 self.at += 1;
                 let id = *id;
-                context.note(|| Read::Node(id));
+                context.record_read(|| Read::Node(id));
                 row[self.slot] = Value::Node(id);
                 return Ok(true);
             }
@@ -209,19 +209,21 @@ impl RelationshipScan {
     }
 
     fn refill(&mut self, context: &mut Context<'_>) -> Result<bool, ExecError> {
-        while let Some((place, from)) = self.next {
+        while let Some((position, from)) = self.next {
             context.check()?;
             self.found.clear();
             self.at = 0;
             let types = self.types.resolve(context);
-            let Some(&type_id) = types.get(place) else {
+            let Some(&type_id) = types.get(position) else {
                 self.next = None;
                 break;
             };
             let more = context.graph().relationships_from(type_id, from, CHUNK, &mut self.found);
             self.next = match self.range.cut(&mut self.found, more, |id| id.0) {
-                Some(from) => Some((place, from)),
-                None => (place + 1 < types.len()).then_some((place + 1, RelationshipId(self.range.first))),
+                Some(from) => Some((position, from)),
+                None => {
+                    (position + 1 < types.len()).then_some((position + 1, RelationshipId(self.range.first)))
+                }
             };
             if !self.found.is_empty() {
                 return Ok(true);
@@ -272,7 +274,7 @@ impl RowOperator for RelationshipScan {
                 if !self.input.next(row, context)? {
                     return Ok(false);
                 }
-                self.types.note_all(context);
+                self.types.record_type_read(context);
                 self.range = self.bounds.range(row, context)?;
                 self.next = Some((0, RelationshipId(self.range.first)));
             }

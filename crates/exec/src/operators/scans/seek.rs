@@ -95,7 +95,7 @@ impl IndexSeek {
     fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         let ranges = self.predicates.ranges(row, context)?;
         for range in &ranges {
-            context.note(|| {
+            context.record_read(|| {
                 Read::NodesMatching(
                     Some(Arc::clone(&self.label)),
                     Lookup { keys: Arc::clone(&self.keys), range: range.clone() },
@@ -123,7 +123,7 @@ impl RowOperator for IndexSeek {
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         loop {
             if let Some(id) = self.cursor.next(context).map(NodeId) {
-                context.note(|| Read::Node(id));
+                context.record_read(|| Read::Node(id));
                 row[self.slot] = Value::Node(id);
                 return Ok(true);
             }

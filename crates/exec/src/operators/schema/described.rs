@@ -20,7 +20,7 @@ fn target(described: &Described, graph: &Graph) -> Option<(EntityKind, Vec<KeyId
     Some((entity, keys))
 }
 
-fn shown(described: &Described) -> String {
+fn format_pattern(described: &Described) -> String {
     format!(":{}({})", described.label, described.keys.join(", "))
 }
 
@@ -34,12 +34,12 @@ pub(crate) fn index(described: &Described, graph: &Graph) -> Result<Arc<str>, Ex
                 && index.owner.is_none()
         })
     });
-    found.map(|index| Arc::clone(&index.name)).ok_or_else(|| errors::no_index_on(&shown(described)))
+    found.map(|index| Arc::clone(&index.name)).ok_or_else(|| errors::no_index_on(&format_pattern(described)))
 }
 
 /// Returns the name of the constraint of this kind on these keys.
 pub(crate) fn constraint(described: &Described, graph: &Graph) -> Result<Arc<str>, ExecError> {
-    let is_meant = |kind: &ConstraintKind| match described.kind {
+    let is_target = |kind: &ConstraintKind| match described.kind {
         Some(ConstraintType::Unique) => *kind == ConstraintKind::Unique,
         Some(ConstraintType::Exists) => *kind == ConstraintKind::Exists,
         Some(ConstraintType::Key) => *kind == ConstraintKind::Key,
@@ -47,9 +47,11 @@ pub(crate) fn constraint(described: &Described, graph: &Graph) -> Result<Arc<str
         None => true,
     };
     let found = target(described, graph).and_then(|(entity, keys)| {
-        graph.constraints().find(|one| one.entity == entity && one.keys == keys && is_meant(&one.kind))
+        graph.constraints().find(|constraint| {
+            constraint.entity == entity && constraint.keys == keys && is_target(&constraint.kind)
+        })
     });
     found
         .map(|constraint| Arc::clone(&constraint.name))
-        .ok_or_else(|| errors::no_constraint_on(&shown(described)))
+        .ok_or_else(|| errors::no_constraint_on(&format_pattern(described)))
 }

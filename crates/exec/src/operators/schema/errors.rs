@@ -19,7 +19,7 @@ fn error(code: &'static str, gql_status: &'static str, message: String) -> ExecE
 
 /// Returns a pattern such as `(:Person {name, born})` or `()-[:KNOWS {since}]-()`. Only for error
 /// messages: names are not quoted.
-fn described(graph: &Graph, entities: impl Iterator<Item = EntityKind>, keys: &[KeyId]) -> String {
+fn format_pattern(graph: &Graph, entities: impl Iterator<Item = EntityKind>, keys: &[KeyId]) -> String {
     let mut names = String::new();
     let mut is_node = true;
     for entity in entities {
@@ -39,11 +39,11 @@ fn described(graph: &Graph, entities: impl Iterator<Item = EntityKind>, keys: &[
 }
 
 fn index_pattern(graph: &Graph, index: &IndexDefinition) -> String {
-    described(graph, index.entities(), &index.keys)
+    format_pattern(graph, index.entities(), &index.keys)
 }
 
 fn constraint_pattern(graph: &Graph, constraint: &ConstraintDefinition) -> String {
-    described(graph, std::iter::once(constraint.entity), &constraint.keys)
+    format_pattern(graph, std::iter::once(constraint.entity), &constraint.keys)
 }
 
 /// Returns a string such as `Constraint( name='u', type='UNIQUENESS', schema=(:Customer {email}) )`.
@@ -83,7 +83,7 @@ pub(crate) fn lookup_index_exists(is_node: bool, name: &str) -> ExecError {
 }
 
 /// An index prevents the creation of a constraint.
-pub(crate) fn index_in_the_way(graph: &Graph, index: &IndexDefinition) -> ExecError {
+pub(crate) fn conflicting_index(graph: &Graph, index: &IndexDefinition) -> ExecError {
     let more = " A constraint cannot be created until the index has been dropped.";
     ExecError {
         gql_status: gql::CONSTRAINT_CONFLICTS_WITH_INDEX,
@@ -149,7 +149,7 @@ pub(crate) fn index_of_constraint(name: &str) -> ExecError {
     error(codes::INDEX_DROP_FAILED, gql::INDEX_DROP_FAILED, message)
 }
 
-pub(crate) fn index_of_store(name: &str) -> ExecError {
+pub(crate) fn built_in_index(name: &str) -> ExecError {
     let message = format!("Unable to drop index called `{name}`. It is part of the store.");
     error(codes::INDEX_DROP_FAILED, gql::INDEX_DROP_FAILED, message)
 }
@@ -175,10 +175,10 @@ fn is_shown(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> bool {
 }
 
 /// Returns a value as Neo4j shows it in these messages: `'x'`, `['a', 'b']`, `1.5`.
-fn shown(value: &Value) -> String {
+fn format_value(value: &Value) -> String {
     match value {
         Value::String(text) => format!("'{text}'"),
-        Value::List(items) => format!("[{}]", items.iter().map(shown).collect::<Vec<_>>().join(", ")),
+        Value::List(items) => format!("[{}]", items.iter().map(format_value).collect::<Vec<_>>().join(", ")),
         other => excerpt(other),
     }
 }
@@ -189,7 +189,7 @@ fn values_of(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> Strin
         .keys
         .iter()
         .map(|key| {
-            let value = shown(&graph.entity_property(constraint.entity, id, *key));
+            let value = format_value(&graph.entity_property(constraint.entity, id, *key));
             format!("`{}` = {value}", graph.property_key_name(*key))
         })
         .collect();
@@ -220,12 +220,12 @@ fn rule_text(graph: &Graph, constraint: &ConstraintDefinition, violation: &Viola
     }
 }
 
-/// Existing data violates a new constraint. `why` describes the first violation.
-fn not_created(graph: &Graph, constraint: &ConstraintDefinition, why: &str) -> ExecError {
+/// Existing data violates a new constraint. `reason` describes the first violation.
+fn not_created(graph: &Graph, constraint: &ConstraintDefinition, reason: &str) -> ExecError {
     let message = format!(
         "Unable to create {}:\n{}. Note that only the first found violation is shown.",
         constraint_text(graph, constraint),
-        why.trim_end_matches('.')
+        reason.trim_end_matches('.')
     );
     error(codes::CONSTRAINT_CREATION_FAILED, gql::CONSTRAINT_CREATION_FAILED, message)
 }
@@ -240,7 +240,7 @@ pub(crate) fn rule_violated(graph: &Graph, violation: &Violation) -> ExecError {
 }
 
 /// Converts the error for an effect that the graph rejected.
-pub(crate) fn refused(graph: &Graph, effect: &Effect, error: ApplyError) -> ExecError {
+pub(crate) fn from_apply_error(graph: &Graph, effect: &Effect, error: ApplyError) -> ExecError {
     let created = match effect {
         Effect::CreateConstraint { constraint, .. } => Some(constraint),
         _ => None,
@@ -253,29 +253,29 @@ pub(crate) fn refused(graph: &Graph, effect: &Effect, error: ApplyError) -> Exec
         ) if graph.is_restricted() && !is_shown(graph, constraint, id) => {
             not_created(graph, constraint, "Existing data violates it")
         }
-        (ApplyError::UniquenessViolated { existing, refused, .. }, Some(constraint)) => {
+        (ApplyError::UniquenessViolated { existing, rejected, .. }, Some(constraint)) => {
             let (what, kind, name) = entity_words(graph, constraint.entity);
             let values = values_of(graph, constraint, existing);
-            let why = format!(
-                "Both {what}({existing}) and {what}({refused}) have the {kind} `{name}` and {values}"
+            let reason = format!(
+                "Both {what}({existing}) and {what}({rejected}) have the {kind} `{name}` and {values}"
             );
-            not_created(graph, constraint, &why)
+            not_created(graph, constraint, &reason)
         }
         (ApplyError::RuleViolated(violation), Some(constraint)) => {
             not_created(graph, constraint, &rule_text(graph, constraint, &violation))
         }
         (ApplyError::UniquenessViolated { constraint, existing, .. }, None) => {
             let found = graph.constraint_named(&constraint);
-            if found.is_some_and(|one| !is_shown(graph, one, existing)) {
-                let why =
+            if found.is_some_and(|definition| !is_shown(graph, definition, existing)) {
+                let reason =
                     format!("Constraint `{constraint}` requires unique values, and these are already in use");
-                return ExecError::constraint_violation(why);
+                return ExecError::constraint_violation(reason);
             }
-            let message = found.map(|one| {
-                let (what, kind, name) = entity_words(graph, one.entity);
+            let message = found.map(|definition| {
+                let (what, kind, name) = entity_words(graph, definition.entity);
                 format!(
                     "{what}({existing}) already exists with {kind} `{name}` and {}",
-                    values_of(graph, one, existing)
+                    values_of(graph, definition, existing)
                 )
             });
             ExecError::constraint_violation(message.unwrap_or_else(|| format!("`{constraint}` is violated")))

@@ -80,9 +80,9 @@ fn same_kind(a: &IndexKind, b: &IndexKind) -> bool {
 
 /// Returns an error if the new index conflicts with an existing one: the name is taken, or an index covers
 /// the same labels and keys in the same way.
-fn conflict_of_index(graph: &Graph, new: &IndexDefinition) -> Option<ExecError> {
-    let covers = |one: &&IndexDefinition| one.entities().eq(new.entities()) && one.keys == new.keys;
-    let same = graph.indexes_on(new.entity).filter(covers).find(|one| same_kind(&one.kind, &new.kind));
+fn index_conflict(graph: &Graph, new: &IndexDefinition) -> Option<ExecError> {
+    let covers = |index: &&IndexDefinition| index.entities().eq(new.entities()) && index.keys == new.keys;
+    let same = graph.indexes_on(new.entity).filter(covers).find(|index| same_kind(&index.kind, &new.kind));
     if let Some(taken) = name_taken(&new.name, graph) {
         let is_equivalent = |same: &&IndexDefinition| same.name == new.name && same.owner.is_none();
         return Some(same.filter(is_equivalent).map_or(taken, |same| errors::same_index(graph, same)));
@@ -96,9 +96,9 @@ fn conflict_of_index(graph: &Graph, new: &IndexDefinition) -> Option<ExecError> 
 }
 
 /// Makes IF NOT EXISTS wait for an existing index's build, as the original CREATE does.
-fn join_build(context: &mut Context<'_>, is_meant: impl Fn(&IndexDefinition) -> bool) {
+fn join_build(context: &mut Context<'_>, is_target: impl Fn(&IndexDefinition) -> bool) {
     let builds = context.access.graph().populations().map(|(_, build)| build);
-    context.statement.builds.extend(builds.filter(|build| build.index().is_some_and(&is_meant)).cloned());
+    context.statement.builds.extend(builds.filter(|build| build.index().is_some_and(&is_target)).cloned());
 }
 
 /// Creates an index. Generates a name if there is none.
@@ -129,12 +129,14 @@ fn create_index(
     // If an equivalent index already has the generated name, the command was repeated, and the error says so.
     let is_repeated = |name: &str| {
         let existing = graph.index_named(name);
-        existing.is_some_and(|one| one.entity == entity && one.keys == keys && same_kind(&one.kind, &kind))
+        existing.is_some_and(|definition| {
+            definition.entity == entity && definition.keys == keys && same_kind(&definition.kind, &kind)
+        })
     };
     let is_free = |name: &str| name_taken(name, graph).is_none() || is_repeated(name);
     let name = name.unwrap_or_else(|| generated_name("index", &create.label, &create.keys, is_free));
     let new = IndexDefinition { id: graph.next_index_id(), name, kind, entity, keys, owner: None };
-    if let Some(conflict) = conflict_of_index(graph, &new) {
+    if let Some(conflict) = index_conflict(graph, &new) {
         join_build(context, |index| index.entity == new.entity && index.keys == new.keys);
         return if create.if_not_exists { Ok(()) } else { Err(conflict) };
     }
@@ -145,11 +147,11 @@ fn create_index(
 
 /// Returns an error if the new constraint conflicts with an existing one: the name is taken, or a similar
 /// constraint covers the same keys.
-fn conflict_of_constraint(graph: &Graph, new: &ConstraintDefinition) -> Option<ExecError> {
-    let is_same = |one: &&ConstraintDefinition| {
-        one.entity == new.entity
-            && one.keys == new.keys
-            && (one.kind == new.kind || (one.kind.has_index() && new.kind.has_index()))
+fn constraint_conflict(graph: &Graph, new: &ConstraintDefinition) -> Option<ExecError> {
+    let is_same = |constraint: &&ConstraintDefinition| {
+        constraint.entity == new.entity
+            && constraint.keys == new.keys
+            && (constraint.kind == new.kind || (constraint.kind.has_index() && new.kind.has_index()))
     };
     let same = graph.constraints_on(new.entity).find(is_same);
     match (name_taken(&new.name, graph), same) {
@@ -172,14 +174,16 @@ fn create_constraint(
     let graph = context.graph();
     let is_repeated = |name: &str| {
         let existing = graph.constraint_named(name);
-        existing.is_some_and(|one| one.entity == entity && one.keys == ids && one.kind == kind)
+        existing.is_some_and(|definition| {
+            definition.entity == entity && definition.keys == ids && definition.kind == kind
+        })
     };
     let is_free = |name: &str| name_taken(name, graph).is_none() || is_repeated(name);
     let name = name.unwrap_or_else(|| generated_name("constraint", label, keys, is_free));
     let keys = ids;
     let id = kind.has_index().then(|| graph.next_index_id());
     let constraint = ConstraintDefinition { name, kind, entity, keys, index: id };
-    if let Some(conflict) = conflict_of_constraint(graph, &constraint) {
+    if let Some(conflict) = constraint_conflict(graph, &constraint) {
         return if if_not_exists { Ok(()) } else { Err(conflict) };
     }
     let index = id.map(|id| IndexDefinition {
@@ -190,13 +194,13 @@ fn create_constraint(
         keys: constraint.keys.clone(),
         owner: Some(Arc::clone(&constraint.name)),
     });
-    let collides = |one: &&IndexDefinition| {
-        index
-            .as_ref()
-            .is_some_and(|new| one.kind == new.kind && one.entity == new.entity && one.keys == new.keys)
+    let collides = |candidate: &&IndexDefinition| {
+        index.as_ref().is_some_and(|new| {
+            candidate.kind == new.kind && candidate.entity == new.entity && candidate.keys == new.keys
+        })
     };
     if let Some(index) = graph.indexes_on(entity).find(collides) {
-        return Err(errors::index_in_the_way(graph, index));
+        return Err(errors::conflicting_index(graph, index));
     }
     context.apply(Effect::CreateConstraint { constraint, index })?;
     context.statement.counters.constraints_added += 1;
@@ -270,7 +274,7 @@ impl Schema {
             None => self.name(Some(&drop.name), row, context)?.unwrap_or_default(),
         };
         if LOOKUP_NAMES.contains(&name.as_ref()) {
-            return Err(errors::index_of_store(&name));
+            return Err(errors::built_in_index(&name));
         }
         if context.graph().index_named(&name).is_none() {
             return if drop.if_exists { Ok(()) } else { Err(errors::no_index(&name)) };
@@ -320,9 +324,13 @@ impl RowOperator for Schema {
 
 /// Returns the kind of an index. `settings` is null, or the map that `samyama._engine.admin.schema` built
 /// from the command's OPTIONS.
-fn index_kind(asked: IndexType, others: Vec<EntityKind>, settings: &Value) -> Result<IndexKind, ExecError> {
+fn index_kind(
+    requested: IndexType,
+    others: Vec<EntityKind>,
+    settings: &Value,
+) -> Result<IndexKind, ExecError> {
     let setting = |name| if let Value::Map(map) = settings { map.get(name) } else { None };
-    Ok(match asked {
+    Ok(match requested {
         IndexType::Range => IndexKind::Range,
         IndexType::Text => IndexKind::Text,
         IndexType::Point => IndexKind::Point,

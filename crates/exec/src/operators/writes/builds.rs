@@ -69,7 +69,7 @@ impl Context<'_> {
     /// reservation.
     pub(super) fn start_build(&mut self, build: Arc<SchemaBuild>, effect: &Effect) -> Result<(), ExecError> {
         if build.is_validation() {
-            self.await_content(&build, |error| errors::refused(self.graph(), effect, error))?;
+            self.await_content(&build, |error| errors::from_apply_error(self.graph(), effect, error))?;
         } else if let Some(memory) = &self.caller.resources.memory {
             reserve(&build, self.memory.release_growth(), memory)?;
         }

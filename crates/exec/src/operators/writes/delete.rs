@@ -64,8 +64,9 @@ impl PendingDeletes {
                 }
             }
             let left = context.statement.dangling.iter();
-            let left =
-                left.filter(|(_, one)| nodes.contains(&one.ends.start) || nodes.contains(&one.ends.end));
+            let left = left.filter(|(_, relationship)| {
+                nodes.contains(&relationship.ends.start) || nodes.contains(&relationship.ends.end)
+            });
             self.relationships.extend(left.map(|(id, _)| *id));
         }
         // Deleting in id order improves locality.
@@ -90,7 +91,7 @@ impl PendingDeletes {
         }
         for id in self.nodes {
             if context.graph().node_exists(id) {
-                leave_behind(id, context)?;
+                detach_dangling(id, context)?;
                 context.apply(Effect::DeleteNode { id })?;
                 context.statement.counters.nodes_deleted += 1;
             }
@@ -101,7 +102,7 @@ impl PendingDeletes {
 
 /// Removes the relationships of a deleted node from the graph, and keeps them as [`Dangling`] until
 /// the statement deletes them.
-fn leave_behind(deleted: NodeId, context: &mut Context<'_>) -> Result<(), ExecError> {
+fn detach_dangling(deleted: NodeId, context: &mut Context<'_>) -> Result<(), ExecError> {
     for direction in [Direction::Outgoing, Direction::Incoming] {
         let entries = context.graph().adjacency(deleted, direction, None).flatten();
         let kept: Vec<_> = entries.map(|entry| entry.relationship()).collect();
@@ -120,15 +121,15 @@ fn leave_behind(deleted: NodeId, context: &mut Context<'_>) -> Result<(), ExecEr
 
 impl Delete {
     fn run(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
-        let mut doomed = PendingDeletes::default();
+        let mut deletes = PendingDeletes::default();
         while self.input.next(row, context)? {
             context.step()?;
             for target in &self.targets {
-                doomed.add(&target.evaluate(row, context)?)?;
+                deletes.add(&target.evaluate(row, context)?)?;
             }
             self.buffer.push(row, context)?;
         }
-        doomed.remove(self.detach, context)
+        deletes.remove(self.detach, context)
     }
 }
 

@@ -6,7 +6,7 @@ use samyama_base::allocator::{add_to_balance, measured, untracked};
 use samyama_graph::{Effect, KeyId, LabelId, TokenKind, TypeId, Value};
 
 use super::unshare::unshare_values;
-use crate::expression::shared_memory::{BYTES_FREE, growth_of, overwritten_by};
+use crate::expression::shared_memory::{UNTRACKED_BYTES, growth_of, overwritten_by};
 use crate::expression::statement::is_simple;
 use crate::expression::{Context, value_bytes};
 use crate::limits::{NAME_BYTES_MAX, QUICK_EFFECT_BYTES_MAX};
@@ -48,22 +48,23 @@ impl Context<'_> {
         if growth == 0 {
             return Ok(());
         }
-        if !matches!(effect, Effect::CreateIndex(_) | Effect::CreateConstraint { .. }) && growth > BYTES_FREE
+        if !matches!(effect, Effect::CreateIndex(_) | Effect::CreateConstraint { .. })
+            && growth > UNTRACKED_BYTES
         {
             // A list of one shared string is small here, and large in an index and in the log.
             self.memory.ensure(growth)?;
         }
         let index_growth = self.graph().index_growth_bytes(effect);
-        let Err(refusal) = self.memory.ensure_growth(self.graph(), growth, index_growth) else {
+        let Err(rejection) = self.memory.ensure_growth(self.graph(), growth, index_growth) else {
             add_to_balance(-owned_bytes(effect).cast_signed());
             return Ok(());
         };
         // Overwriting a value with one of the same size is not growth.
-        let Some(undo) = overwritten_by(effect, self.graph()) else { return Err(refusal) };
+        let Some(undo) = overwritten_by(effect, self.graph()) else { return Err(rejection) };
         let fits = growth <= growth_of(&undo)
             && index_growth <= self.graph().index_growth_bytes(&undo)
             && self.memory.may_overwrite(self.graph());
-        if fits { Ok(()) } else { Err(refusal) }
+        if fits { Ok(()) } else { Err(rejection) }
     }
 
     /// Applies and records an effect.
@@ -104,10 +105,12 @@ impl Context<'_> {
         let Access::Write(draft) = &mut self.access else {
             return Err(ExecError::internal("a write plan was run on a read-only graph"));
         };
-        draft.apply_uncommitted(&effect).map_err(|error| errors::refused(self.graph(), &effect, error))?;
+        draft
+            .apply_uncommitted(&effect)
+            .map_err(|error| errors::from_apply_error(self.graph(), &effect, error))?;
         self.statement.hits += 1;
         if self.graph().has_rules() {
-            self.remember_touched(&effect);
+            self.track_touched(&effect);
         }
         self.statement.effects.push(effect);
         Ok(())
@@ -128,7 +131,7 @@ impl Context<'_> {
             return;
         };
         if let (Access::Write(draft), Some(last)) = (&mut self.access, effects.last()) {
-            untracked(|| draft.forget_overwritten_value(last));
+            untracked(|| draft.discard_overwritten_value(last));
         }
         self.memory.undo_growth(growth_of(&effects[at]));
         // The value belongs to the statement again, which may still have it in a row.
@@ -141,7 +144,7 @@ impl Context<'_> {
     }
 
     /// Records which entity an effect changed, for `check_rules`.
-    fn remember_touched(&mut self, effect: &Effect) {
+    fn track_touched(&mut self, effect: &Effect) {
         match effect {
             Effect::CreateNode { id, .. }
             | Effect::SetNodeProperty { id, .. }

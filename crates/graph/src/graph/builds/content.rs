@@ -82,8 +82,8 @@ impl BuildTarget {
 
     fn check_unique(&self, duplicate: Option<(u64, u64)>) -> Result<(), ApplyError> {
         match (duplicate, self.index.as_ref().and_then(|index| index.owner.as_ref())) {
-            (Some((refused, existing)), Some(owner)) => {
-                Err(ApplyError::UniquenessViolated { constraint: Arc::clone(owner), existing, refused })
+            (Some((rejected, existing)), Some(owner)) => {
+                Err(ApplyError::UniquenessViolated { constraint: Arc::clone(owner), existing, rejected })
             }
             _ => Ok(()),
         }

@@ -30,11 +30,11 @@ impl<T: Clone> ChunkedVec<T> {
         self.len += 1;
     }
 
-    pub(super) fn get(&self, place: u32) -> &T {
-        &self.chunks[place as usize / CHUNK_LEN][place as usize % CHUNK_LEN]
+    pub(super) fn get(&self, position: u32) -> &T {
+        &self.chunks[position as usize / CHUNK_LEN][position as usize % CHUNK_LEN]
     }
 
-    pub(super) fn get_mut(&mut self, place: u32) -> &mut T {
-        &mut Arc::make_mut(&mut self.chunks[place as usize / CHUNK_LEN])[place as usize % CHUNK_LEN]
+    pub(super) fn get_mut(&mut self, position: u32) -> &mut T {
+        &mut Arc::make_mut(&mut self.chunks[position as usize / CHUNK_LEN])[position as usize % CHUNK_LEN]
     }
 }

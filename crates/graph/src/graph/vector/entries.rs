@@ -166,12 +166,12 @@ impl Graph {
     /// Updates the vector indexes after an effect was applied.
     #[inline]
     pub(crate) fn update_vectors(&mut self, effect: &Effect) {
-        for place in 0..self.vectors.all().len() {
-            let index = &self.vectors.all()[place];
+        for position in 0..self.vectors.all().len() {
+            let index = &self.vectors.all()[position];
             let Some(id) = index.touched_by(effect) else { continue };
             let vector = index.read(self, id);
             if index.stored(id) != vector.as_ref() {
-                self.vectors.all_mut()[place].set(id, vector);
+                self.vectors.all_mut()[position].set(id, vector);
             }
         }
     }

@@ -83,15 +83,15 @@ impl Nearest<'_> {
         }
         let built = space.cache.built().filter(|built| built.vectors.len() >= space.vectors.len() / 2)?;
         // Both lists are in ascending order.
-        let (mut stale, mut lacking) = (Vec::new(), Vec::new());
+        let (mut stale, mut missing) = (Vec::new(), Vec::new());
         for change in built.vectors.diff(&space.vectors) {
             if let DiffItem::Remove(id, _) | DiffItem::Update { old: (id, _), .. } = change {
                 stale.push(*id);
             }
             if let DiffItem::Add(id, _) | DiffItem::Update { new: (id, _), .. } = change {
-                lacking.push(*id);
+                missing.push(*id);
             }
-            if lacking.len().max(stale.len()) > len / 2 {
+            if missing.len().max(stale.len()) > len / 2 {
                 return None;
             }
         }
@@ -105,7 +105,7 @@ impl Nearest<'_> {
         for (vector, entities) in points {
             entities.iter().filter(|id| accepts(**id)).take(count).for_each(|id| self.offer(*id, vector));
         }
-        Some(lacking)
+        Some(missing)
     }
 }
 

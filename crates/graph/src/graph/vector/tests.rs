@@ -24,7 +24,7 @@ fn point(seed: u64, offset: f32) -> Value {
 }
 
 fn apply(draft: &mut Draft, effects: impl IntoIterator<Item = Effect>) {
-    effects.into_iter().for_each(|effect| draft.apply(&effect).expect("the effect fits"));
+    effects.into_iter().for_each(|effect| draft.apply(&effect).expect("valid effect"));
     draft.finish_transaction(draft.transaction_number() + 1);
 }
 
@@ -63,9 +63,9 @@ fn check(graph: &Graph, offset: f32, accepts: fn(u64) -> bool) -> u64 {
         .filter_map(|id| Some((id, components(&graph.node_property(NodeId(id), KeyId(0)))?)))
         .filter(|(_, numbers)| numbers.len() == 18)
         .collect();
-    let (looks, mut hits) = (Cell::new(0), 0);
+    let (visits, mut hits) = (Cell::new(0), 0);
     let filter = &|id| {
-        looks.set(looks.get() + 1);
+        visits.set(visits.get() + 1);
         accepts(id)
     };
     for value in (0..QUERIES).map(|seed| point(seed * 501, offset)) {
@@ -79,7 +79,7 @@ fn check(graph: &Graph, offset: f32, accepts: fn(u64) -> bool) -> u64 {
             let found = graph.nearest_vectors::<()>(INDEX, search, &|| Ok(())).unwrap();
             let rank =
                 |(id, score): (u64, f64)| all.iter().position(|a| a.0 == id && (a.1 - score).abs() < 1e-14);
-            found.into_iter().map(|one| rank(one).expect("the entity is there with this score")).collect()
+            found.into_iter().map(|hit| rank(hit).expect("the entity exists with this score")).collect()
         };
         assert_eq!(ranks(VectorSearch { is_exact: true, filter: &accepts, ..search }), Vec::from_iter(0..10));
         let found = ranks(search);
@@ -87,7 +87,7 @@ fn check(graph: &Graph, offset: f32, accepts: fn(u64) -> bool) -> u64 {
         hits += found.iter().filter(|rank| **rank < 10).count() as u64;
     }
     assert!(hits * 100 >= QUERIES * 10 * 95, "only {hits} of the nearest were found");
-    looks.get() / QUERIES
+    visits.get() / QUERIES
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn equal_vectors_score_one_and_opposite_ones_zero() {
 }
 
 #[test]
-fn searches_are_right_before_during_and_after_the_build() {
+fn searches_are_correct_before_during_and_after_the_build() {
     let mut bytes = Vec::new();
     crate::write_snapshot(&indexed(Similarity::Cosine, |id| point(id, -0.5)).freeze(), &mut bytes).unwrap();
     let view = read_snapshot(&mut &bytes[..]).unwrap();
@@ -115,8 +115,11 @@ fn searches_are_right_before_during_and_after_the_build() {
     assert!(view.request_vector_builds().is_empty());
     assert!(check(&view, -0.5, |_| true) < LEN / 10);
     assert!(check(&view, -0.5, |id| id % 2 == 0) < LEN / 5);
-    let looks = check(&view, -0.5, |id| id % 500 == 0);
-    assert!((LEN..LEN + 300).contains(&looks), "a narrow filter leads to the scan at once: {looks}");
+    let visits = check(&view, -0.5, |id| id % 500 == 0);
+    assert!(
+        (LEN..LEN + 300).contains(&visits),
+        "a selective filter falls back to a scan immediately: {visits}"
+    );
 }
 
 #[test]
@@ -141,14 +144,14 @@ fn each_version_finds_its_own_vectors_whichever_one_was_built() {
 }
 
 #[test]
-fn vectors_that_are_equal_or_that_bytes_cannot_tell_apart_are_found() {
+fn vectors_with_equal_quantized_forms_are_found() {
     let draft = indexed(Similarity::Euclidean, |id| point(if id % 2 == 0 { id % 20 * 501 } else { id }, 1e3));
     build(&draft);
     assert!(check(&draft, 1e3, |_| true) < LEN / 10);
 }
 
 #[test]
-fn the_memory_of_replaced_and_deleted_vectors_is_given_back() {
+fn replaced_and_deleted_vectors_are_freed() {
     let mut draft = indexed(Similarity::Cosine, |id| point(id, -0.5));
     let built = |graph: &Graph| graph.vectors.get(INDEX).unwrap().spaces[&18].cache.built().unwrap();
     build(&draft);
@@ -163,7 +166,7 @@ fn the_memory_of_replaced_and_deleted_vectors_is_given_back() {
 }
 
 #[test]
-fn an_index_has_one_builder_from_the_threshold_on_until_it_is_dropped() {
+fn an_index_above_the_threshold_has_one_builder_until_dropped() {
     let last = APPROXIMATE_MIN as u64 - 1;
     let mut draft = indexed(Similarity::Cosine, |id| if id < last { point(id, 0.0) } else { "text".into() });
     assert!(draft.request_vector_builds().is_empty());
@@ -180,7 +183,7 @@ fn an_index_has_one_builder_from_the_threshold_on_until_it_is_dropped() {
 }
 
 #[test]
-fn a_saved_graph_serves_at_once_whatever_has_changed_since() {
+fn a_stale_saved_graph_is_usable_immediately() {
     let mut draft = indexed(Similarity::Cosine, |id| point(id, -0.5));
     let mut builder = draft.request_vector_builds().pop().unwrap();
     while builder.step() == BuildProgress::Behind {}

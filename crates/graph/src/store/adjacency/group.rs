@@ -166,14 +166,14 @@ fn insert_below(branches: &mut Vec<Branch>, entry: Adjacent) {
     let split = match &mut branch.below {
         Below::Chunk(chunk) => {
             let chunk = Arc::make_mut(chunk);
-            let place = chunk.partition_point(|e| *e < entry);
+            let position = chunk.partition_point(|e| *e < entry);
             // Ids grow, so most inserts go to the end of a chunk. A chunk that overflows there stays full and
             // the new entry starts the next chunk; any other chunk that overflows is split in half.
-            let cut = if place == chunk.len() { chunk.len() } else { chunk.len() / 2 };
+            let cut = if position == chunk.len() { chunk.len() } else { chunk.len() / 2 };
             if chunk.len() == chunk.capacity() {
                 chunk.reserve_exact(16 - chunk.len() % 16); // Doubling would leave much of the memory unused.
             }
-            chunk.insert(place, entry);
+            chunk.insert(position, entry);
             (chunk.len() > CHUNK_MAX).then(|| {
                 let right = chunk.split_off(cut);
                 *chunk = chunk.to_vec(); // Frees the spare capacity.
@@ -201,9 +201,9 @@ fn remove_below(branches: &mut Vec<Branch>, entry: Adjacent) -> bool {
     let at = branch_for(branches, entry);
     let (removed, first) = match &mut branches[at].below {
         Below::Chunk(chunk) => match chunk.binary_search(&entry) {
-            Ok(place) => {
+            Ok(position) => {
                 let chunk = Arc::make_mut(chunk);
-                chunk.remove(place);
+                chunk.remove(position);
                 if 4 * chunk.len() <= chunk.capacity() {
                     chunk.shrink_to_fit();
                 }

@@ -1,5 +1,5 @@
 //! The relationships of all nodes in one direction. Those of one node are grouped by type, sorted by
-//! (neighbour, relationship), and read as slices.
+//! (neighbor, relationship), and read as slices.
 //!
 //! A page belongs to 32 consecutive node ids, and has one [`Block`] for each type that occurs at these nodes.
 
@@ -12,13 +12,13 @@ use triomphe::Arc;
 
 use self::block::{Block, Entries, SLOTS};
 use self::group::Group;
-use super::pages::{Pages, own_slice};
+use super::pages::{Pages, make_slice_mut};
 use super::prefetch::{Counted, prefetch};
 use super::relationships::Relationships;
 use crate::{Adjacent, Direction, NodeId, RelationshipEnds, RelationshipId, TypeId};
 
 /// `Adjacency::build` sorts the entries of this many nodes at a time, so that they fit into the processor's cache.
-const SORTED_TOGETHER: u64 = 2048;
+const BUCKET_NODES: u64 = 2048;
 
 #[derive(Clone, Default)]
 pub(crate) struct Adjacency {
@@ -68,7 +68,7 @@ impl AdjacencyPage {
         let at = position(self.blocks(), type_id)?;
         match self {
             AdjacencyPage::One(block) => Some(block),
-            AdjacencyPage::Other(blocks) => own_slice(blocks.as_mut()?).get_mut(at),
+            AdjacencyPage::Other(blocks) => make_slice_mut(blocks.as_mut()?).get_mut(at),
         }
     }
 }
@@ -86,14 +86,14 @@ fn slot(node: NodeId) -> usize {
     node.0 as usize % SLOTS
 }
 
-fn node_and_neighbour(ends: RelationshipEnds, direction: Direction) -> (NodeId, NodeId) {
+fn node_and_neighbor(ends: RelationshipEnds, direction: Direction) -> (NodeId, NodeId) {
     match direction {
         Direction::Outgoing => (ends.start, ends.end),
         Direction::Incoming => (ends.end, ends.start),
     }
 }
 
-/// The entries of `SORTED_TOGETHER` consecutive nodes.
+/// The entries of `BUCKET_NODES` consecutive nodes.
 #[derive(Clone, Default)]
 struct EntryBucket {
     /// The entries are counted first, because a vector that grew as it was filled would need twice the memory.
@@ -107,14 +107,15 @@ impl Counted for EntryBucket {}
 fn buckets(relationships: &Relationships, direction: Direction) -> Pages<EntryBucket> {
     let mut buckets = Pages::<EntryBucket>::default();
     relationships.for_each(|_, ends| {
-        buckets.get_mut(node_and_neighbour(ends, direction).0.0 / SORTED_TOGETHER).count += 1
+        buckets.get_mut(node_and_neighbor(ends, direction).0.0 / BUCKET_NODES).count += 1
     });
     relationships.for_each(|id, ends| {
-        let (node, neighbour) = node_and_neighbour(ends, direction);
-        let (bucket, within) = (buckets.get_mut(node.0 / SORTED_TOGETHER), (node.0 % SORTED_TOGETHER) as u32);
-        let place = (within / SLOTS as u32) << 24 | u32::from(ends.type_id.0) << 8 | (within % SLOTS as u32);
+        let (node, neighbor) = node_and_neighbor(ends, direction);
+        let (bucket, within) = (buckets.get_mut(node.0 / BUCKET_NODES), (node.0 % BUCKET_NODES) as u32);
+        let position =
+            (within / SLOTS as u32) << 24 | u32::from(ends.type_id.0) << 8 | (within % SLOTS as u32);
         bucket.entries.reserve_exact(bucket.count - bucket.entries.len());
-        bucket.entries.push((place, Adjacent::new(neighbour, RelationshipId(id))));
+        bucket.entries.push((position, Adjacent::new(neighbor, RelationshipId(id))));
     });
     buckets
 }
@@ -124,16 +125,16 @@ impl Adjacency {
     pub(crate) fn build(relationships: &Relationships, direction: Direction) -> Self {
         let (mut buckets, mut pages) = (buckets(relationships, direction), Pages::default());
         while let Some(number) = buckets.find_from(0, &mut |number, _| Some(number)) {
-            let (first_page, mut bucket) = (
-                number * SORTED_TOGETHER / SLOTS as u64,
-                std::mem::take(&mut buckets.get_mut(number).entries),
-            );
+            let (first_page, mut bucket) =
+                (number * BUCKET_NODES / SLOTS as u64, std::mem::take(&mut buckets.get_mut(number).entries));
             buckets.remove(number);
-            // The sort is stable, so relationships with the same neighbour stay in the order of their ids.
-            bucket.sort_by_key(|(place, entry)| u128::from(*place) << 64 | u128::from(entry.neighbour().0));
+            // The sort is stable, so relationships with the same neighbor stay in the order of their ids.
+            bucket.sort_by_key(|(position, entry)| {
+                u128::from(*position) << 64 | u128::from(entry.neighbor().0)
+            });
             for page in bucket.chunk_by(|a, b| a.0 >> 24 == b.0 >> 24) {
                 let blocks = page.chunk_by(|a, b| a.0 >> 8 == b.0 >> 8).map(|block| {
-                    let pairs = block.iter().map(|(place, entry)| (usize::from(*place as u8), *entry));
+                    let pairs = block.iter().map(|(position, entry)| (usize::from(*position as u8), *entry));
                     Block::from_sorted(TypeId((block[0].0 >> 8) as u16), pairs)
                 });
                 *pages.get_mut(first_page + u64::from(page[0].0 >> 24)) =
@@ -195,7 +196,7 @@ impl Adjacency {
             blocks.extend(block.map(|block| (block, slot(node))));
         }
         let starts: Vec<_> = blocks.iter().map(|(block, slot)| block.entries_from(*slot)).collect();
-        black_box(starts.iter().filter_map(|entries| Some(entries.first()?.neighbour())).max());
+        black_box(starts.iter().filter_map(|entries| Some(entries.first()?.neighbor())).max());
     }
 
     /// Like `prefetch`, for inserts, which copy whole blocks.
@@ -210,25 +211,25 @@ impl Adjacency {
         }
     }
 
-    /// Visits the entries of a node that have one neighbour, as slices.
+    /// Visits the entries of a node that have one neighbor, as slices.
     #[inline]
     pub(crate) fn towards(
         &self,
         node: NodeId,
         type_id: Option<TypeId>,
-        neighbour: NodeId,
+        neighbor: NodeId,
         mut visit: impl FnMut(&[Adjacent]),
     ) {
         for entries in self.blocks(node, type_id).iter().filter_map(|block| block.entries(slot(node))) {
-            let mut next = Some(Adjacent::new(neighbour, RelationshipId(0)));
-            while let Some(from) = next.filter(|from| from.neighbour() == neighbour) {
+            let mut next = Some(Adjacent::new(neighbor, RelationshipId(0)));
+            while let Some(from) = next.filter(|from| from.neighbor() == neighbor) {
                 let chunk;
                 (chunk, next) = match entries {
                     Entries::Inline(chunk) => (chunk, None),
                     Entries::Group(group) => group.chunk_at(from),
                 };
-                let rest = &chunk[chunk.partition_point(|entry| entry.neighbour() < neighbour)..];
-                visit(&rest[..rest.iter().take_while(|entry| entry.neighbour() == neighbour).count()]);
+                let rest = &chunk[chunk.partition_point(|entry| entry.neighbor() < neighbor)..];
+                visit(&rest[..rest.iter().take_while(|entry| entry.neighbor() == neighbor).count()]);
             }
         }
     }
@@ -315,7 +316,7 @@ mod tests {
             inserted.insert(node, type_id, entry);
             records.insert(
                 entry.relationship().0,
-                RelationshipEnds { start: node, end: entry.neighbour(), type_id },
+                RelationshipEnds { start: node, end: entry.neighbor(), type_id },
             );
         }
         for old in [inserted, Adjacency::build(&records, Direction::Outgoing)] {

@@ -149,11 +149,15 @@ impl CsvExport {
                     (record, node.properties, of_nodes, 3 + of_relationships.len())
                 } else {
                     let Some(id) = left.relationships.pop_first() else { return Ok(None) };
-                    let one = ExportedRelationship::read(id, context)?;
-                    progress.count_relationship(one.properties.len());
-                    let fixed = [one.start.0.to_string(), one.end.0.to_string(), one.type_name.to_string()];
+                    let relationship = ExportedRelationship::read(id, context)?;
+                    progress.count_relationship(relationship.properties.len());
+                    let fixed = [
+                        relationship.start.0.to_string(),
+                        relationship.end.0.to_string(),
+                        relationship.type_name.to_string(),
+                    ];
                     let record = repeat_n(None, 2 + of_nodes.len()).chain(fixed.map(Some)).collect();
-                    (record, one.properties, of_relationships, 0)
+                    (record, relationship.properties, of_relationships, 0)
                 }
             }
         };

@@ -138,10 +138,10 @@ impl CypherExport {
                 if !self.left.nodes.contains(&end)
                     && self.key_of(&ExportedNode::read(end, context)?).is_none()
                 {
-                    let why = "the script would not find an endpoint of a relationship, because that node is not \
+                    let reason = "the script would not find an endpoint of a relationship, because that node is not \
                          exported and has no unique key. Export the node too, for example with \
                          `nodesOfRelationships: true`";
-                    return Err(failed(context, why));
+                    return Err(failed(context, reason));
                 }
             }
             names.insert(relationship.type_name);
@@ -200,7 +200,7 @@ impl CypherExport {
             let pattern = format!(":`{label}`{{`{key}`: {row}._id}}");
             return (pattern, Map::from_pairs([("_id".into(), Value::Integer(id.0 as i64))]));
         };
-        node.labels.retain(|one| one != label);
+        node.labels.retain(|other| other != label);
         let entries: Vec<_> = properties.iter().map(|key| format!("{0}: {row}.{0}", name(key))).collect();
         let taken = properties.iter().filter_map(|key| Some((Arc::clone(key), node.properties.remove(key)?)));
         (format!(":{}{{{}}}", name(label), entries.join(", ")), Map::from_pairs(taken))
@@ -231,36 +231,45 @@ impl CypherExport {
         id: RelationshipId,
         context: &mut dyn ProcedureContext,
     ) -> Result<(String, String), ExecError> {
-        let one = ExportedRelationship::read(id, context)?;
-        self.progress.count_relationship(one.properties.len());
-        if self.verb == "MERGE" && !self.merged.insert((one.start, Arc::clone(&one.type_name), one.end)) {
-            let why = format!(
+        let relationship = ExportedRelationship::read(id, context)?;
+        self.progress.count_relationship(relationship.properties.len());
+        if self.verb == "MERGE"
+            && !self.merged.insert((
+                relationship.start,
+                Arc::clone(&relationship.type_name),
+                relationship.end,
+            ))
+        {
+            let reason = format!(
                 "`updateAll` would merge parallel relationships of the type `{}`. Use `create`",
-                one.type_name
+                relationship.type_name
             );
-            return Err(failed(context, &why));
+            return Err(failed(context, &reason));
         }
         let (mut clauses, mut row) = (String::new(), String::from('{'));
-        for (side, node) in [("start", one.start), ("end", one.end)] {
+        for (side, node) in [("start", relationship.start), ("end", relationship.end)] {
             let (pattern, key) =
                 self.take_key(node, &mut ExportedNode::read(node, context)?, &format!("row.{side}"));
             clauses += &format!("MATCH ({side}{pattern})\n");
             row += &format!("{side}:{}, ", literal(&key, context)?);
         }
-        clauses +=
-            &format!("{} (start)-[r:{}]->(end) SET r += row.properties", self.verb, name(&one.type_name));
-        Ok((clauses, format!("{row}properties:{}}}", literal(&one.properties, context)?)))
+        clauses += &format!(
+            "{} (start)-[r:{}]->(end) SET r += row.properties",
+            self.verb,
+            name(&relationship.type_name)
+        );
+        Ok((clauses, format!("{row}properties:{}}}", literal(&relationship.properties, context)?)))
     }
 
-    /// Writes a transaction with the next entities of one kind, and subtracts their count from `room`.
+    /// Writes a transaction with the next entities of one kind, and subtracts their count from `remaining`.
     fn write_entities(
         &mut self,
         part: ScriptPart,
-        room: &mut i64,
+        remaining: &mut i64,
         context: &mut dyn ProcedureContext,
     ) -> Result<(), ExecError> {
         let mut groups = BTreeMap::<String, Vec<String>>::new();
-        while *room > 0 {
+        while *remaining > 0 {
             let next = match part {
                 ScriptPart::Nodes => self.left.nodes.pop_first().map(|id| self.node(id, context)),
                 _ => self.left.relationships.pop_first().map(|id| self.relationship(id, context)),
@@ -268,7 +277,7 @@ impl CypherExport {
             let Some((clauses, row)) = next.transpose()? else { break };
             groups.entry(clauses).or_default().push(row);
             context.ensure_memory(0)?;
-            *room -= 1;
+            *remaining -= 1;
         }
         let mut text = String::new();
         for (clauses, rows) in groups {
@@ -324,9 +333,9 @@ impl RowCursor for CypherExport {
         if self.is_done {
             return Ok(None);
         }
-        let mut room = self.progress.batch_size;
-        self.write_entities(ScriptPart::Nodes, &mut room, context)?;
-        self.write_entities(ScriptPart::Relationships, &mut room, context)?;
+        let mut remaining = self.progress.batch_size;
+        self.write_entities(ScriptPart::Nodes, &mut remaining, context)?;
+        self.write_entities(ScriptPart::Relationships, &mut remaining, context)?;
         self.is_done = self.left.nodes.is_empty() && self.left.relationships.is_empty();
         if self.is_done {
             self.write_cleanup();

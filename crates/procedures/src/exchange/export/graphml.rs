@@ -55,7 +55,7 @@ impl GraphmlKeys {
             };
             let known = self.types.entry(Arc::clone(key)).or_insert(found);
             *known = match (*known, found) {
-                (one, other) if one == other => one,
+                (a, b) if a == b => a,
                 (None, list @ Some((_, Some(_)))) | (list @ Some((_, Some(_))), None) => list,
                 _ => Some(STRING),
             };
@@ -104,10 +104,13 @@ pub fn export(
         writer.element(&node_keys, &format!("id=\"n{}\"", id.0), &node.joined_labels(), &node.properties)?;
     }
     for id in &subgraph.relationships {
-        let one = ExportedRelationship::read(*id, writer.context)?;
-        progress.count_relationship(one.properties.len());
-        let attributes = format!("id=\"e{}\" source=\"n{}\" target=\"n{}\"", id.0, one.start.0, one.end.0);
-        writer.element(&edge_keys, &attributes, &one.type_name, &one.properties)?;
+        let relationship = ExportedRelationship::read(*id, writer.context)?;
+        progress.count_relationship(relationship.properties.len());
+        let attributes = format!(
+            "id=\"e{}\" source=\"n{}\" target=\"n{}\"",
+            id.0, relationship.start.0, relationship.end.0
+        );
+        writer.element(&edge_keys, &attributes, &relationship.type_name, &relationship.properties)?;
     }
     rows(vec![progress.row(true, (writer.out + "</graph>\n</graphml>\n").into())])
 }
@@ -200,11 +203,11 @@ impl GraphmlWriter<'_> {
                 // A reader would turn these into a line feed or a space.
                 '\r' | '\n' | '\t' => self.out.push_str(&format!("&#{};", u32::from(character))),
                 '\0'..' ' | '\u{FFFE}' | '\u{FFFF}' => {
-                    let why = format!(
+                    let reason = format!(
                         "XML cannot represent the character U+{:04X}. Export as JSON",
                         u32::from(character)
                     );
-                    return Err(failed(self.context, &why));
+                    return Err(failed(self.context, &reason));
                 }
                 other => self.out.push(other),
             }

@@ -118,9 +118,9 @@ fn export(
     let mut options = OptionMap::new(config, context);
     let is_streamed = options.flag("stream", false)? | options.flag("streamStatements", false)?;
     if !is_streamed || matches!(file, Value::String(name) if !name.is_empty()) {
-        let why = "the server does not write files. Pass null as the file and `stream: true`, and save the \
+        let reason = "the server does not write files. Pass null as the file and `stream: true`, and save the \
              returned text. `samyama dump` exports a whole database to a file";
-        return Err(failed(context, why));
+        return Err(failed(context, reason));
     }
     format(selection, options, context)
 }

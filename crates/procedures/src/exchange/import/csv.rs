@@ -8,7 +8,7 @@ use samyama_exec::expression::functions::to_text;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{CsvReader, ExecError};
 use samyama_graph::{Map, NodeId, Value};
-use samyama_import::{ColumnType, value_of_text};
+use samyama_import::{ColumnType, parse_value};
 
 use super::{open, options_of};
 use crate::exchange::Progress;
@@ -185,12 +185,12 @@ impl CsvImport {
             (None, Some(data)) => data,
             _ => return Err(failed(context, "a file needs either `fileName` or `data`")),
         };
-        let refuse = |line: u64, why: String, context: &dyn ProcedureContext| {
-            failed(context, &format!("{}, line {line}: {why}", address.as_deref().unwrap_or("data")))
+        let refuse = |line: u64, reason: String, context: &dyn ProcedureContext| {
+            failed(context, &format!("{}, line {line}: {reason}", address.as_deref().unwrap_or("data")))
         };
         let mut reader = CsvReader::new(open(&file, context)?, self.delimiter)?;
         let header = parse_header(&reader.record()?.unwrap_or_default(), has_nodes)
-            .map_err(|why| refuse(1, why, context))?;
+            .map_err(|reason| refuse(1, reason, context))?;
         let mut left_to_skip = self.skipped_records;
         while let Some(record) = reader.record()? {
             context.step()?;
@@ -200,14 +200,15 @@ impl CsvImport {
             }
             let items = record.iter().flatten().map(|text| 1 + text.matches(self.array_delimiter).count());
             context.ensure_memory(items.sum::<usize>() * ITEM_BYTES)?;
-            let entity =
-                self.entity(&header, record, &names).map_err(|why| refuse(reader.line, why, context))?;
+            let entity = self
+                .entity(&header, record, &names)
+                .map_err(|reason| refuse(reader.line, reason, context))?;
             let added = if has_nodes {
                 self.add_node(entity, context)
             } else {
                 self.add_relationship(entity, context)
             };
-            added?.map_err(|why| refuse(reader.line, why, context))?;
+            added?.map_err(|reason| refuse(reader.line, reason, context))?;
             context.ensure_memory(0)?;
         }
         Ok(())
@@ -226,8 +227,8 @@ impl CsvImport {
         for (field, text) in header.iter().zip(record) {
             let text = text.unwrap_or_default();
             let convert = |text: &str, kind| {
-                value_of_text(text.as_bytes(), kind, field.default.as_deref())
-                    .map_err(|why| format!("{}: {why}", field.name))
+                parse_value(text.as_bytes(), kind, field.default.as_deref())
+                    .map_err(|reason| format!("{}: {reason}", field.name))
             };
             // Java drops trailing empty items.
             let items = text.trim_end_matches(self.array_delimiter).split(self.array_delimiter);
@@ -298,7 +299,7 @@ impl CsvImport {
         };
         let (start, end, type_name) = match (entity.keys.map(find), entity.names.first()) {
             ([Ok(start), Ok(end)], Some(type_name)) => (start, end, type_name),
-            ([Err(why), _] | [_, Err(why)], _) => return Ok(Err(why)),
+            ([Err(reason), _] | [_, Err(reason)], _) => return Ok(Err(reason)),
             (_, None) => return Ok(Err("the type is missing".to_owned())),
         };
         self.progress.count_relationship(entity.properties.len());

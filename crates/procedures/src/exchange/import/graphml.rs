@@ -10,7 +10,7 @@ use samyama_exec::ExecError;
 use samyama_exec::expression::functions::json::{from_json, parsed_bytes};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, NodeId, Value};
-use samyama_import::{ColumnType, value_of_text};
+use samyama_import::{ColumnType, parse_value};
 
 use super::{open, options_of, progress_of, read_all};
 use crate::exchange::Progress;
@@ -57,7 +57,7 @@ impl DeclaredKey {
     fn value(&self, text: &str) -> Result<Value, String> {
         let convert = |text: &str| match (self.kind, text.trim()) {
             (ColumnType::Boolean, digit @ ("0" | "1")) => Ok((digit == "1").into()),
-            _ => value_of_text(text.as_bytes(), self.kind, None),
+            _ => parse_value(text.as_bytes(), self.kind, None),
         };
         let item = |item: serde_json::Value| match item {
             serde_json::Value::String(text) => convert(&text),
@@ -72,7 +72,7 @@ impl DeclaredKey {
         } else {
             convert(text)
         };
-        value.map_err(|why| format!("{}: {why}", self.name))
+        value.map_err(|reason| format!("{}: {reason}", self.name))
     }
 }
 
@@ -141,8 +141,8 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
 }
 
 impl GraphmlImport<'_> {
-    fn refuse(&self, why: &str) -> ExecError {
-        failed(self.context, why)
+    fn refuse(&self, reason: &str) -> ExecError {
+        failed(self.context, reason)
     }
 
     fn read(&mut self, text: &str) -> Result<(), ExecError> {
@@ -153,8 +153,8 @@ impl GraphmlImport<'_> {
         loop {
             self.context.step()?;
             let event = reader.read_event();
-            let wrong = |why: &dyn ToString| {
-                self.refuse(&format!("byte {}: {:.200}", reader.buffer_position(), why.to_string()))
+            let wrong = |reason: &dyn ToString| {
+                self.refuse(&format!("byte {}: {:.200}", reader.buffer_position(), reason.to_string()))
             };
             let piece = match event.map_err(|error| wrong(&error))? {
                 Event::Start(start) => {
@@ -203,7 +203,7 @@ impl GraphmlImport<'_> {
                 parent.data.push((element.attribute("key").unwrap_or("").to_owned(), element.text));
                 Ok(())
             }
-            "key" => self.declare(&element).map_err(|why| self.refuse(&why)),
+            "key" => self.declare(&element).map_err(|reason| self.refuse(&reason)),
             "node" => self.add_node(&element),
             "edge" if self.node_at(&element, "source").and(self.node_at(&element, "target")).is_some() => {
                 self.add_edge(&element)
@@ -242,7 +242,8 @@ impl GraphmlImport<'_> {
     fn add_node(&mut self, element: &XmlElement) -> Result<(), ExecError> {
         let id = element.attribute("id").ok_or_else(|| self.refuse("a <node> needs an `id`"))?;
         let found = self.node_keys.read(element, self.reads_labels.then_some("labels"));
-        let (names, mut properties) = found.map_err(|why| self.refuse(&format!("node {id:.100}: {why}")))?;
+        let (names, mut properties) =
+            found.map_err(|reason| self.refuse(&format!("node {id:.100}: {reason}")))?;
         self.progress.count_node(element.data.len() - usize::from(names.is_some()));
         if self.stores_ids && !properties.contains_key("id") {
             properties.insert("id".into(), id.into());
@@ -265,17 +266,17 @@ impl GraphmlImport<'_> {
 
     fn add_edge(&mut self, element: &XmlElement) -> Result<(), ExecError> {
         let node = |side| {
-            let why = || {
+            let reason = || {
                 format!(
                     "the {side} of an edge is `{:.100}`, but no node has that id",
                     element.attribute(side).unwrap_or("")
                 )
             };
-            self.node_at(element, side).ok_or_else(|| self.refuse(&why()))
+            self.node_at(element, side).ok_or_else(|| self.refuse(&reason()))
         };
         let (start, end) = (node("source")?, node("target")?);
         let found = self.edge_keys.read(element, self.reads_labels.then_some("label"));
-        let (name, properties) = found.map_err(|why| self.refuse(&why))?;
+        let (name, properties) = found.map_err(|reason| self.refuse(&reason))?;
         self.progress.count_relationship(element.data.len() - usize::from(name.is_some()));
         // Without `readLabels` the data is a property, and still names the type.
         let name = name.map(Arc::from).or_else(|| properties.get("label").and_then(string_of));

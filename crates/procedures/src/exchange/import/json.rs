@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 use samyama_exec::ExecError;
 use samyama_exec::expression::functions::json::{from_json, parsed_bytes};
-use samyama_exec::expression::functions::{point_of_map, temporal_of_text, to_text};
+use samyama_exec::expression::functions::{parse_temporal, point_from_map, to_text};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, NodeId, Value};
 use serde::de::IgnoredAny;
@@ -32,7 +32,7 @@ const MAPPED_TYPES: [(&str, &str); 7] = [
 struct PropertyRules {
     constructors: FxHashMap<(Arc<str>, Arc<str>), &'static str>,
     /// The `_all` entry is the default for unlisted labels and types.
-    left_out: FxHashMap<Arc<str>, FxHashSet<Arc<str>>>,
+    omitted: FxHashMap<Arc<str>, FxHashSet<Arc<str>>>,
 }
 
 impl PropertyRules {
@@ -60,7 +60,7 @@ impl PropertyRules {
         )?;
         options.read(filter, "a map such as {Person: ['age'], _all: ['secret']}", |all| {
             for (name, keys) in map_of(all)?.iter() {
-                rules.left_out.insert(Arc::clone(name), FxHashSet::from_iter(strings_of(keys)?));
+                rules.omitted.insert(Arc::clone(name), FxHashSet::from_iter(strings_of(keys)?));
             }
             Some(())
         })?;
@@ -69,8 +69,8 @@ impl PropertyRules {
 
     /// Converts a property of an entity with these labels or this type. Returns None if it is filtered out.
     fn apply(&self, key: &Arc<str>, value: &Value, names: &[Arc<str>]) -> Result<Option<Value>, String> {
-        let mut filters = names.iter().filter_map(|name| self.left_out.get(name)).peekable();
-        let for_all = self.left_out.get("_all").filter(|_| filters.peek().is_none());
+        let mut filters = names.iter().filter_map(|name| self.omitted.get(name)).peekable();
+        let for_all = self.omitted.get("_all").filter(|_| filters.peek().is_none());
         if filters.chain(for_all).any(|keys| keys.contains(key)) {
             return Ok(None);
         }
@@ -97,11 +97,13 @@ fn construct(constructor: &str, value: &Value) -> Result<Value, String> {
                 .iter()
                 .filter(|(_, part)| !part.is_null())
                 .map(|(key, part)| (Arc::clone(key), part.clone()));
-            point_of_map(&Map::from_pairs(given))
+            point_from_map(&Map::from_pairs(given))
                 .map(|point| Value::Point(Arc::new(point)))
-                .map_err(|why| why.to_string())
+                .map_err(|reason| reason.to_string())
         }
-        (_, Value::String(text)) => temporal_of_text(constructor, text, None).map_err(|why| why.to_string()),
+        (_, Value::String(text)) => {
+            parse_temporal(constructor, text, None).map_err(|reason| reason.to_string())
+        }
         _ => Err(format!("{:.100} is not a valid {constructor}", to_text(value))),
     }
 }
@@ -158,7 +160,7 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
         start += document.len();
         context.ensure_memory(parsed_bytes(document))?;
         let parsed = serde_json::from_slice(document).map_err(|error| error.to_string()).and_then(from_json);
-        match parsed.map_err(|why| failed(context, &why))? {
+        match parsed.map_err(|reason| failed(context, &reason))? {
             Value::List(items) => items.iter().try_for_each(|item| import.add(item, context))?,
             single => import.add(&single, context)?,
         }
@@ -167,8 +169,8 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
 }
 
 impl JsonImport {
-    fn refuse(&self, why: &str, context: &dyn ProcedureContext) -> ExecError {
-        failed(context, &format!("document {}: {why}", self.position))
+    fn refuse(&self, reason: &str, context: &dyn ProcedureContext) -> ExecError {
+        failed(context, &format!("document {}: {reason}", self.position))
     }
 
     fn add(&mut self, document: &Value, context: &mut dyn ProcedureContext) -> Result<(), ExecError> {
@@ -212,7 +214,7 @@ impl JsonImport {
             names.iter().try_for_each(|_| context.step())?;
             let value = rules
                 .apply(key, value, names)
-                .map_err(|why| self.refuse(&format!("{key:.100}: {why}"), context))?;
+                .map_err(|reason| self.refuse(&format!("{key:.100}: {reason}"), context))?;
             kept.extend(value.map(|value| (Arc::clone(key), value)));
         }
         flatten(kept, context)
@@ -226,11 +228,11 @@ impl JsonImport {
             // Neither value can be dropped: one is user data, and later imports need the other to find the
             // node.
             if properties.get(&self.id_key).is_some_and(|own| own != id) {
-                let why = format!(
+                let reason = format!(
                     "the node has a property `{}`. Choose another `importIdName`, or `cleanup: true`",
                     self.id_key
                 );
-                return Err(self.refuse(&why, context));
+                return Err(self.refuse(&reason, context));
             }
             properties.insert(Arc::clone(&self.id_key), id.clone());
         }
@@ -269,11 +271,11 @@ impl JsonImport {
         let labels: String = labels.iter().map(|label| format!(":{}", quoted_name(label))).collect();
         let text = format!("MATCH (n{labels} {{{}: $id}}) RETURN n LIMIT 2", quoted_name(&self.id_key));
         let query = context.compile(&text.into(), &Arc::new(Map::from_pairs([("id".into(), id.clone())])))?;
-        let why = match context.fetch_all(&query)?.concat()[..] {
+        let reason = match context.fetch_all(&query)?.concat()[..] {
             [Value::Node(found)] => return Ok(*self.nodes.entry(to_text(id)).or_insert(found)),
             [] => "no node has",
             _ => "several nodes have",
         };
-        Err(self.refuse(&format!("{why} the id {:.100}", to_text(id)), context))
+        Err(self.refuse(&format!("{reason} the id {:.100}", to_text(id)), context))
     }
 }

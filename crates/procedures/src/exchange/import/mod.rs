@@ -71,11 +71,11 @@ fn options_of(config: &Value, context: &dyn ProcedureContext) -> Result<OptionMa
     if let Value::Map(map) = config
         && let Some(key) = BATCH_KEYS.into_iter().find(|key| map.contains_key(key))
     {
-        let why = format!(
+        let reason = format!(
             "`{key}` is not supported, because the import runs in one transaction. Use `samyama import` for \
              larger files"
         );
-        return Err(failed(context, &why));
+        return Err(failed(context, &reason));
     }
     let mut options = OptionMap::new(config, context);
     options.choice("compression", &[("NONE", ())])?;

@@ -45,14 +45,14 @@ pub(super) fn most_similar<'a>(
         }
         let shared = term.chars().zip(&table.prefix).take_while(|(a, b)| a == *b).count();
         table.truncate(shared);
-        let refused = term.chars().skip(shared).find(|character| !table.push(*character));
-        if let (None, Some(distance)) = (refused, table.distance()) {
+        let rejected = term.chars().skip(shared).find(|character| !table.push(*character));
+        if let (None, Some(distance)) = (rejected, table.distance()) {
             found.push((
                 term,
                 1.0 - f32::from(distance) / table.prefix.len().min(table.wanted.len()).max(1) as f32,
             ));
         }
-        if !table.move_past(refused) {
+        if !table.move_past(rejected) {
             break;
         }
         least.clear();

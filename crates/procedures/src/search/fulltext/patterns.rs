@@ -25,7 +25,7 @@ fn literal(character: char) -> String {
 
 impl TermPattern {
     /// Reads a term with `*`, `?` and escapes.
-    pub(super) fn of_wildcards(text: &str) -> Self {
+    pub(super) fn from_wildcards(text: &str) -> Self {
         let (mut prefix, mut regex, mut characters, mut rest) =
             (String::new(), String::new(), text.chars(), None);
         while let Some(character) = characters.next() {
@@ -42,7 +42,7 @@ impl TermPattern {
         Self { prefix, regex: (rest != Some(('*', ""))).then_some(regex) }
     }
 
-    pub(super) fn of_regex(text: &str) -> Result<Self, ExecError> {
+    pub(super) fn from_regex(text: &str) -> Result<Self, ExecError> {
         let (mut regex, mut characters, mut in_class) = (String::new(), text.chars(), false);
         while let Some(character) = characters.next() {
             match character {

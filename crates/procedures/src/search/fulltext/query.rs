@@ -70,14 +70,14 @@ struct Parser<'a> {
 
 pub(crate) fn parse(text: &str, analyzer: &Analyzer) -> Result<Query, ExecError> {
     if text.len() > TEXT_BYTES_MAX {
-        return Err(refused(format!("it is longer than {TEXT_BYTES_MAX} bytes")));
+        return Err(rejected(format!("it is longer than {TEXT_BYTES_MAX} bytes")));
     }
     let mut parser = Parser { rest: text.trim_start_matches(is_blank), analyzer };
     let clauses = parser.clauses(&None, 1)?;
     if parser.rest.is_empty() { Ok(Query::Boolean(clauses)) } else { Err(parser.unexpected()) }
 }
 
-fn refused(what: impl std::fmt::Display) -> ExecError {
+fn rejected(what: impl std::fmt::Display) -> ExecError {
     failed(format!("Invalid full-text query: {what}"))
 }
 
@@ -113,7 +113,7 @@ fn unescape(text: &str) -> Result<String, ExecError> {
                 .and_then(char::from_u32),
             Some(escaped) => escaped,
         };
-        result.push(meant.ok_or_else(|| refused("incomplete escape sequence"))?);
+        result.push(meant.ok_or_else(|| rejected("incomplete escape sequence"))?);
     }
     Ok(result)
 }
@@ -125,7 +125,7 @@ fn edits_of(given: &str, word: &str) -> Result<u8, ExecError> {
             ((1.0 - f64::from(similarity)) * word.chars().count() as f64) as usize
         }
         edits if edits >= 0.0 && edits.fract() == 0.0 => edits as usize,
-        _ => return Err(refused("the fuzzy edit distance must be 0, 1 or 2")),
+        _ => return Err(rejected("the fuzzy edit distance must be 0, 1 or 2")),
     };
     Ok(edits.min(EDITS_MAX) as u8)
 }
@@ -138,10 +138,11 @@ fn boolean(clauses: Vec<Clause>) -> Option<Query> {
 impl<'a> Parser<'a> {
     fn unexpected(&self) -> ExecError {
         match self.rest.chars().next() {
-            None => refused("expected a term at the end of the query"),
-            Some(_) => {
-                refused(format!("unexpected `{:.20}`; escape special characters with a backslash", self.rest))
-            }
+            None => rejected("expected a term at the end of the query"),
+            Some(_) => rejected(format!(
+                "unexpected `{:.20}`; escape special characters with a backslash",
+                self.rest
+            )),
         }
     }
 
@@ -186,7 +187,7 @@ impl<'a> Parser<'a> {
     fn enclosed(&mut self, delimiter: char) -> Result<Option<&'a str>, ExecError> {
         let Some(inside) = self.rest.strip_prefix(delimiter) else { return Ok(None) };
         let end = find_unescaped(inside, |character| character == delimiter).ok_or_else(|| {
-            refused(format!("a `{delimiter}` is not closed; write `\\{delimiter}` to search for it"))
+            rejected(format!("a `{delimiter}` is not closed; write `\\{delimiter}` to search for it"))
         })?;
         Ok(Some(&self.take(end + 2)[1..=end]))
     }
@@ -194,7 +195,7 @@ impl<'a> Parser<'a> {
     /// Reads clauses up to the end or to a closing parenthesis.
     fn clauses(&mut self, field: &FieldName, depth: usize) -> Result<Vec<Clause>, ExecError> {
         if depth > DEPTH_MAX {
-            return Err(refused(format!("it nests more than {DEPTH_MAX} levels deep")));
+            return Err(rejected(format!("it nests more than {DEPTH_MAX} levels deep")));
         }
         let (mut clauses, mut is_first) = (Vec::<Clause>::new(), true);
         while is_first || !(self.rest.is_empty() || self.rest.starts_with(')')) {
@@ -248,7 +249,7 @@ impl<'a> Parser<'a> {
     fn operand(&mut self, field: FieldName, depth: usize) -> Result<(Option<Query>, Option<f32>), ExecError> {
         if self.accept(&['(']).is_some() {
             let clauses = self.clauses(&field, depth + 1)?;
-            self.accept(&[')']).ok_or_else(|| refused("a parenthesis is not closed"))?;
+            self.accept(&[')']).ok_or_else(|| rejected("a parenthesis is not closed"))?;
             return Ok((boolean(clauses), self.boost()?));
         }
         let (query, boost) = if let Some(opening) = self.accept(&['[', '{']) {
@@ -256,11 +257,11 @@ impl<'a> Parser<'a> {
         } else if let Some(text) = self.enclosed('"')? {
             let (slop, boost) = self.suffixes()?;
             let slop = slop.and_then(|slop| slop.parse::<f32>().ok()).unwrap_or(0.0) as i32;
-            let slop = u32::try_from(slop).map_err(|_| refused("phrase slop cannot be negative"))?;
+            let slop = u32::try_from(slop).map_err(|_| rejected("phrase slop cannot be negative"))?;
             (self.phrase(text, slop)?, boost)
         } else if let Some(text) = self.enclosed('/')? {
             (
-                Some(FieldQuery::Pattern(TermPattern::of_regex(&self.analyzer.normalize(text))?)),
+                Some(FieldQuery::Pattern(TermPattern::from_regex(&self.analyzer.normalize(text))?)),
                 self.suffixes()?.1,
             )
         } else {
@@ -270,7 +271,7 @@ impl<'a> Parser<'a> {
                     return Ok((Some(Query::All), boost));
                 }
                 (_, boost) if has_wildcards(word) => (
-                    Some(FieldQuery::Pattern(TermPattern::of_wildcards(&self.analyzer.normalize(word)))),
+                    Some(FieldQuery::Pattern(TermPattern::from_wildcards(&self.analyzer.normalize(word)))),
                     boost,
                 ),
                 (Some(distance), boost) => {
@@ -305,7 +306,7 @@ impl<'a> Parser<'a> {
         match terms.len() {
             0 | 1 => Ok(terms.pop().map(|(term, _)| FieldQuery::Term(term))),
             2..=PHRASE_TERMS_MAX => Ok(Some(FieldQuery::Phrase { terms, slop })),
-            _ => Err(refused(format!("a phrase has more than {PHRASE_TERMS_MAX} words"))),
+            _ => Err(rejected(format!("a phrase has more than {PHRASE_TERMS_MAX} words"))),
         }
     }
 
@@ -314,7 +315,7 @@ impl<'a> Parser<'a> {
         let closing = self
             .accept(&[']', '}'])
             .filter(|_| between.as_deref() == Some("TO"))
-            .ok_or_else(|| refused(RANGE_FORM))?;
+            .ok_or_else(|| rejected(RANGE_FORM))?;
         Ok(FieldQuery::Range([(lower, opening), (upper, closing)].map(|(word, bracket)| match word {
             None => Bound::Unbounded,
             Some(word) if matches!(bracket, "[" | "]") => Bound::Included(self.analyzer.normalize(&word)),
@@ -328,7 +329,7 @@ impl<'a> Parser<'a> {
             return unescape(text).map(Some);
         }
         match self.take(self.rest.find([' ', ']', '}']).unwrap_or(0)) {
-            "" => Err(refused(RANGE_FORM)),
+            "" => Err(rejected(RANGE_FORM)),
             "*" => Ok(None),
             word => unescape(word).map(Some),
         }
@@ -350,6 +351,6 @@ impl<'a> Parser<'a> {
             .find(|character: char| !character.is_ascii_digit() && character != '.')
             .unwrap_or(rest.len());
         let boost = self.take(1 + digits)[1..].parse().ok().filter(|boost: &f32| boost.is_finite());
-        boost.map(Some).ok_or_else(|| refused("expected a number after ^"))
+        boost.map(Some).ok_or_else(|| rejected("expected a number after ^"))
     }
 }

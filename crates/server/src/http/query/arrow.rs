@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use samyama_api::{Failure, OutputMemory, codes, gql};
-use samyama_arrow::{ArrowEncoder, BATCH_BYTES, broken_end};
+use samyama_arrow::{ArrowEncoder, BATCH_BYTES, failure_trailer};
 use samyama_graph::Value;
 use serde_json::json;
 
@@ -46,6 +46,6 @@ impl ArrowBody {
 
     /// Returns the end of a stream whose beginning has been sent. Its last line has the failure as JSON.
     pub fn failed_end(Failure { code, message, .. }: &Failure) -> Vec<u8> {
-        broken_end(format!("\n{}", json!({"errors": [{"code": code, "message": message}]})).as_bytes())
+        failure_trailer(format!("\n{}", json!({"errors": [{"code": code, "message": message}]})).as_bytes())
     }
 }

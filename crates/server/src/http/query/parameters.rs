@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD_PAD_INDIFFERENT;
 use samyama_bolt::limits::NESTING_DEPTH_MAX;
 use samyama_exec::expression::functions::json::from_json;
-use samyama_exec::expression::functions::{point_of_map, temporal_of_text, uuid_of_text};
+use samyama_exec::expression::functions::{parse_temporal, parse_uuid, point_from_map};
 use samyama_graph::{CoordinateType, Map, TypedVector, Value};
 use serde_json::Value as Json;
 
@@ -57,7 +57,7 @@ fn split(json: Json) -> Result<(String, Json), String> {
 }
 
 fn of_text(name: &str, text: &str) -> Result<Value, String> {
-    let temporal = |function| temporal_of_text(function, text, None).ok();
+    let temporal = |function| parse_temporal(function, text, None).ok();
     let value = match name {
         "String" => Some(text.into()),
         "Integer" => text.parse().ok().map(Value::Integer),
@@ -70,7 +70,7 @@ fn of_text(name: &str, text: &str) -> Result<Value, String> {
         "LocalDateTime" => temporal("localdatetime"),
         "Duration" => temporal("duration"),
         "Point" => point(text),
-        "UUID" => uuid_of_text(text).ok(),
+        "UUID" => parse_uuid(text).ok(),
         _ => return Err(format!("A parameter of type `{name}` cannot be given as a string.")),
     };
     value.ok_or_else(|| format!("`{text:.200}` is not a valid {name}."))
@@ -85,7 +85,10 @@ fn point(text: &str) -> Option<Value> {
     for (name, number) in ["x", "y", "z"].into_iter().zip(numbers.by_ref()) {
         parts.insert(name.into(), Value::Float(number.parse().ok()?));
     }
-    point_of_map(&parts).ok().filter(|_| numbers.next().is_none()).map(|point| Value::Point(Arc::new(point)))
+    point_from_map(&parts)
+        .ok()
+        .filter(|_| numbers.next().is_none())
+        .map(|point| Value::Point(Arc::new(point)))
 }
 
 fn vector(parts: &JsonObject) -> Result<Value, String> {

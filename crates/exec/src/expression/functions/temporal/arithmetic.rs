@@ -30,10 +30,10 @@ pub(crate) fn arithmetic(operator: BinaryOperator, a: &Value, b: &Value) -> Resu
             duration::scaled(d, number, true)
         }
         (B::Add, instant, Value::Duration(d)) | (B::Add, Value::Duration(d), instant) => {
-            moved(instant, d)?.ok_or_else(|| mismatch(operator, a, b))
+            add_duration(instant, d)?.ok_or_else(|| mismatch(operator, a, b))
         }
         (B::Sub, instant, Value::Duration(d)) => {
-            moved(instant, &duration::negated(d)?)?.ok_or_else(|| mismatch(operator, a, b))
+            add_duration(instant, &duration::negated(d)?)?.ok_or_else(|| mismatch(operator, a, b))
         }
         _ => Err(mismatch(operator, a, b)),
     }
@@ -56,7 +56,7 @@ fn mismatch(operator: BinaryOperator, a: &Value, b: &Value) -> ExecError {
 
 /// Adds a duration to an instant: first the months (clamping the day), then the days, then the seconds.
 /// Returns None if `instant` is not an instant.
-fn moved(instant: &Value, by: &Duration) -> Result<Option<Value>, ExecError> {
+fn add_duration(instant: &Value, by: &Duration) -> Result<Option<Value>, ExecError> {
     let kind = match instant {
         Value::Date(_) => TemporalKind::Date,
         Value::LocalTime(_) => TemporalKind::LocalTime,
@@ -87,8 +87,9 @@ fn moved(instant: &Value, by: &Duration) -> Result<Option<Value>, ExecError> {
             // Months and days change the local date and keep the local time; seconds
             // are added to the instant.
             let name = zone::name_of(zone);
-            let start =
-                LocalInstant::new(&parts, &name)?.later(by.months, 0, &name)?.later(0, by.days, &name)?;
+            let start = LocalInstant::new(&parts, &name)?
+                .add_calendar(by.months, 0, &name)?
+                .add_calendar(0, by.days, &name)?;
             let total = start.instant_ns + by_ns;
             let seconds =
                 i64::try_from(total.div_euclid(i128::from(NS_PER_SECOND))).map_err(|_| out_of_range())?;
@@ -126,9 +127,9 @@ pub(super) fn between(group: Group, a: &Value, b: &Value) -> Result<Value, ExecE
         a.zone.clone().or_else(|| b.zone.clone()).map_or(ZoneName::Offset(0), |zone| zone::name_of(&zone));
     let (a, b) = (LocalInstant::new(&a, &zone)?, LocalInstant::new(&b, &zone)?);
     let months = if dated && matches!(group, Group::All | Group::Months) { whole_months(&a, &b) } else { 0 };
-    let moved = a.later(months, 0, &zone)?;
+    let moved = a.add_calendar(months, 0, &zone)?;
     let days = if dated && matches!(group, Group::All | Group::Days) { whole_days(&moved, &b) } else { 0 };
-    let moved = moved.later(0, days, &zone)?;
+    let moved = moved.add_calendar(0, days, &zone)?;
     let ns = if matches!(group, Group::All | Group::Seconds) { b.instant_ns - moved.instant_ns } else { 0 };
     let per_second = i128::from(NS_PER_SECOND);
     Ok(duration::value(Duration {
@@ -172,7 +173,7 @@ impl LocalInstant {
     }
 
     /// Adds months and days, preserving the local time.
-    fn later(&self, months: i64, days: i64, zone: &ZoneName) -> Result<LocalInstant, ExecError> {
+    fn add_calendar(&self, months: i64, days: i64, zone: &ZoneName) -> Result<LocalInstant, ExecError> {
         if months == 0 && days == 0 {
             return Ok(LocalInstant { ..*self });
         }

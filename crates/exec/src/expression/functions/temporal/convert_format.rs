@@ -64,13 +64,13 @@ pub(super) fn convert_format(
     }
     let value = construct(from.kind, &[Value::from(text.to_owned())], context)?;
     let parts = TemporalFields::of(&value).ok_or_else(wrong)?;
-    written(&parts, to).map(Some).ok_or_else(|| {
+    format_fields(&parts, to).map(Some).ok_or_else(|| {
         invalid(format!("'{text}', parsed as `{}`, lacks fields that `{}` requires", from.name, to.name))
     })
 }
 
 /// Writes the parts in a format. Returns None if the format needs a part that is missing.
-fn written(parts: &TemporalFields, format: &Format) -> Option<String> {
+fn format_fields(parts: &TemporalFields, format: &Format) -> Option<String> {
     let mut parts = parts.clone();
     if format.is_utc {
         let seconds = parts.days.zip(parts.zone.as_ref()).and_then(|_| parts.instant().ok())?;

@@ -76,8 +76,8 @@ fn read(mut text: &str, tokens: &[PatternToken]) -> Option<Duration> {
         let unit = unit_of(letter).map(|at| UNITS[at]);
         let sign = usize::from(unit.is_some() && text.starts_with('-'));
         // A number directly followed by another has a fixed width of one digit per pattern letter.
-        let most = if matches!(tokens.get(at + 1), Some(PatternToken::Field(..))) { count } else { 19 };
-        let digits = text[sign..].bytes().take(most).take_while(u8::is_ascii_digit).count();
+        let digits_max = if matches!(tokens.get(at + 1), Some(PatternToken::Field(..))) { count } else { 19 };
+        let digits = text[sign..].bytes().take(digits_max).take_while(u8::is_ascii_digit).count();
         let number: i128 = text[..sign + digits].parse().ok()?;
         match unit {
             Some((_, group, size)) => totals[group] += number * size,

@@ -6,7 +6,7 @@ use regex::{Captures, Regex};
 use samyama_graph::Value;
 
 use super::duration::{Amount, Amounts, value};
-use super::{invalid, pattern, unreadable};
+use super::{invalid, parse_error, pattern};
 use crate::ExecError;
 
 /// Numbers with unit designators, largest unit first.
@@ -29,7 +29,7 @@ static BY_DATE: LazyLock<Regex> = LazyLock::new(|| {
 const UNITS: [&str; 7] = ["years", "months", "weeks", "days", "hours", "minutes", "seconds"];
 
 pub(super) fn parse(text: &str) -> Result<Value, ExecError> {
-    let wrong = || unreadable(text, "Duration", "P1Y2M3DT4H5M6.7S");
+    let wrong = || parse_error(text, "Duration", "P1Y2M3DT4H5M6.7S");
     let (sign, amounts) = match BY_UNITS.captures(text) {
         Some(found) => (found.get(1), by_units_amounts(text, &found).ok_or_else(wrong)?),
         None => {
@@ -64,10 +64,10 @@ fn by_date_amounts(found: &Captures<'_>) -> Result<Amounts, ExecError> {
     // The extended and the basic form of the date have different groups in the expression.
     let groups = [(2, 5, "years", 9999.0), (3, 6, "months", 12.0), (4, 7, "days", 31.0)];
     let clock = [(8, 8, "hours", 24.0), (9, 9, "minutes", 60.0), (10, 10, "seconds", 60.0)];
-    for (extended, basic, unit, most) in groups.into_iter().chain(clock) {
+    for (extended, basic, unit, max_count) in groups.into_iter().chain(clock) {
         let Some(number) = found.get(extended).or_else(|| found.get(basic)) else { continue };
         let number = number.as_str();
-        if number.replace(',', ".").parse::<f64>().is_ok_and(|number| number > most) {
+        if number.replace(',', ".").parse::<f64>().is_ok_and(|number| number > max_count) {
             return Err(invalid(format!("{unit} is out of range: {number}")));
         }
         add(&mut amounts, unit, number)

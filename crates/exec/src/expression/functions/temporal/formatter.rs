@@ -133,13 +133,14 @@ impl ReadFields {
             text = match (token, digits(token)) {
                 (PatternToken::Text(fixed), _) => text.strip_prefix(fixed.as_str())?,
                 (&PatternToken::Field(letter, count), None) => read.take_word(letter, count, text)?,
-                (&PatternToken::Field(letter, count), Some((least, most))) => {
+                (&PatternToken::Field(letter, count), Some((least, max_count))) => {
                     // Reserve digits for adjacent numeric fields.
                     let reserved: usize =
                         tokens[at + 1..].iter().map_while(digits).map(|(least, _)| least).sum();
-                    let available = text.bytes().take(most + reserved).take_while(u8::is_ascii_digit).count();
+                    let available =
+                        text.bytes().take(max_count + reserved).take_while(u8::is_ascii_digit).count();
                     let length = available.checked_sub(reserved).filter(|length| *length >= least)?;
-                    read.note_number(letter, count, text[..length].parse().ok()?)?;
+                    read.set_number(letter, count, text[..length].parse().ok()?)?;
                     &text[length..]
                 }
             };
@@ -148,28 +149,28 @@ impl ReadFields {
     }
 
     /// Returns None if the field already has a different value.
-    fn note(&mut self, letter: char, number: i64) -> Option<()> {
+    fn set_field(&mut self, letter: char, number: i64) -> Option<()> {
         (*self.numbers.entry(letter).or_insert(number) == number).then_some(())
     }
 
-    fn note_number(&mut self, letter: char, count: usize, number: i64) -> Option<()> {
+    fn set_number(&mut self, letter: char, count: usize, number: i64) -> Option<()> {
         let within = |low, high| (low..=high).contains(&number).then_some(number);
         match letter {
-            'y' | 'u' if count == 2 => self.note('u', 2000 + number),
-            'y' | 'u' => self.note('u', within(i64::from(letter == 'y'), YEAR_MAX)?),
-            'M' | 'L' => self.note('M', within(1, 12)?),
-            'Q' | 'q' => self.note('Q', within(1, 4)?),
-            'd' => self.note('d', within(1, 31)?),
-            'H' => self.note('H', within(0, 23)?),
-            'k' => self.note('H', within(1, 24)? % 24),
-            'K' => self.note('K', within(0, 11)?),
-            'h' => self.note('K', within(1, 12)? % 12),
-            'm' | 's' => self.note(letter, within(0, 59)?),
-            'S' => self.note('n', number * 10_i64.pow(9 - count as u32)),
-            'n' => self.note('n', within(0, 999_999_999)?),
-            'A' => self.note('N', within(0, 86_399_999)? * 1_000_000),
-            'N' => self.note('N', within(0, 86_399_999_999_999)?),
-            _ => self.note(letter, number),
+            'y' | 'u' if count == 2 => self.set_field('u', 2000 + number),
+            'y' | 'u' => self.set_field('u', within(i64::from(letter == 'y'), YEAR_MAX)?),
+            'M' | 'L' => self.set_field('M', within(1, 12)?),
+            'Q' | 'q' => self.set_field('Q', within(1, 4)?),
+            'd' => self.set_field('d', within(1, 31)?),
+            'H' => self.set_field('H', within(0, 23)?),
+            'k' => self.set_field('H', within(1, 24)? % 24),
+            'K' => self.set_field('K', within(0, 11)?),
+            'h' => self.set_field('K', within(1, 12)? % 12),
+            'm' | 's' => self.set_field(letter, within(0, 59)?),
+            'S' => self.set_field('n', number * 10_i64.pow(9 - count as u32)),
+            'n' => self.set_field('n', within(0, 999_999_999)?),
+            'A' => self.set_field('N', within(0, 86_399_999)? * 1_000_000),
+            'N' => self.set_field('N', within(0, 86_399_999_999_999)?),
+            _ => self.set_field(letter, number),
         }
     }
 
@@ -188,13 +189,13 @@ impl ReadFields {
             _ => return self.take_offset(letter, count, text),
         };
         let (number, name) = (1..).zip(names).find(|(_, name)| text.starts_with(name))?;
-        self.note(letter, number)?;
+        self.set_field(letter, number)?;
         Some(&text[name.len()..])
     }
 
     fn take_offset<'t>(&mut self, letter: char, count: usize, text: &'t str) -> Option<&'t str> {
         if let ('X', Some(rest)) = (letter, text.strip_prefix('Z')) {
-            return self.note('X', 0).map(|()| rest);
+            return self.set_field('X', 0).map(|()| rest);
         }
         let lengths: &[usize] = match (letter, count) {
             ('X' | 'x', 1) => &[5, 3],
@@ -203,7 +204,7 @@ impl ReadFields {
         };
         let offset = |length: &usize| Some((parse_offset(text.get(..*length)?)?, &text[*length..]));
         let (seconds, rest) = lengths.iter().filter(|_| text.starts_with(['+', '-'])).find_map(offset)?;
-        self.note('X', seconds.into()).map(|()| rest)
+        self.set_field('X', seconds.into()).map(|()| rest)
     }
 
     fn get(&self, letter: char) -> Option<i64> {

@@ -43,7 +43,7 @@ fn invalid(message: impl Into<String>) -> ExecError {
 }
 
 /// A parse error. The message includes `example` as valid input.
-fn unreadable(text: &str, type_name: &str, example: &str) -> ExecError {
+fn parse_error(text: &str, type_name: &str, example: &str) -> ExecError {
     let message =
         format!("Text cannot be parsed to a {type_name}: '{text}'. Write it in ISO 8601, such as {example}");
     ExecError::syntax_error("InvalidArgumentValue", message)
@@ -60,7 +60,7 @@ fn pattern(text: &str) -> Regex {
 ///
 /// # Errors
 /// The string is not a valid value of that type.
-pub fn temporal_of_text(type_name: &str, text: &str, zone: Option<&str>) -> Result<Value, ExecError> {
+pub fn parse_temporal(type_name: &str, text: &str, zone: Option<&str>) -> Result<Value, ExecError> {
     let kind = match type_name {
         "date" => TemporalKind::Date,
         "localtime" => TemporalKind::LocalTime,

@@ -7,7 +7,7 @@ use regex::{Captures, Regex};
 use super::civil::*;
 use super::parts::{TemporalKind, checked_days};
 use super::zone::{self, ZoneName};
-use super::{invalid, pattern, unreadable};
+use super::{invalid, parse_error, pattern};
 use crate::ExecError;
 
 #[derive(Default)]
@@ -49,7 +49,7 @@ fn number(found: &Captures<'_>, groups: &[&str]) -> Option<i64> {
 /// Parses a string such as `2015-07-21T21:40:32.142+01:00[Europe/London]`, or the part of it that the type
 /// has. The time may be missing after a date.
 pub(super) fn parse(text: &str, kind: TemporalKind) -> Result<Parsed, ExecError> {
-    let wrong = || unreadable(text, kind.name(), kind.example());
+    let wrong = || parse_error(text, kind.name(), kind.example());
     let (date, clock) = match (kind.has_date(), kind.has_time()) {
         (true, true) => text.split_once(['T', 't']).map_or((text, None), |(date, clock)| (date, Some(clock))),
         (true, false) => (text, None),

@@ -163,10 +163,10 @@ fn write(value: &Value, pattern: &str, is_simple_date_format: bool) -> Result<St
             }
             _ => fields.days.map(|days| date_field(letter, count, days)),
         };
-        let lacking = || {
+        let missing_field = || {
             invalid(format!("a {} has no field for `{letter}` in the pattern `{pattern}`", value.type_name()))
         };
-        text.push_str(&written.ok_or_else(lacking)?);
+        text.push_str(&written.ok_or_else(missing_field)?);
     }
     Ok(text)
 }
@@ -260,9 +260,9 @@ fn number(text: &str, width: usize) -> Option<(i64, &str)> {
 /// Parses a leading full or three-letter name. Returns its 1-based index in `names` and the remaining input.
 fn named<'t>(text: &'t str, names: &[&str]) -> Option<(i64, &'t str)> {
     let begins = |name: &str| text.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
-    names.iter().enumerate().find_map(|(place, name)| {
+    names.iter().enumerate().find_map(|(position, name)| {
         let length = if begins(name) { name.len() } else { 3 };
-        begins(&name[..length]).then(|| (place as i64 + 1, &text[length..]))
+        begins(&name[..length]).then(|| (position as i64 + 1, &text[length..]))
     })
 }
 
@@ -279,10 +279,15 @@ fn offset_of(text: &str) -> Option<(i32, &str)> {
 }
 
 impl ParsedFields {
-    /// Parses one field and returns the remaining input. If `is_tight`, another field follows directly, so a
+    /// Parses one field and returns the remaining input. If `is_fixed_width`, another field follows directly, so a
     /// number takes one digit per pattern letter.
-    fn take<'t>(&mut self, (letter, count): (char, usize), is_tight: bool, text: &'t str) -> Option<&'t str> {
-        let width = if is_tight { count } else { 18 };
+    fn take<'t>(
+        &mut self,
+        (letter, count): (char, usize),
+        is_fixed_width: bool,
+        text: &'t str,
+    ) -> Option<&'t str> {
+        let width = if is_fixed_width { count } else { 18 };
         if letter == 'E' {
             return named(text, &DAYS).map(|(_, rest)| rest);
         }
@@ -326,7 +331,7 @@ impl ParsedFields {
     }
 
     /// Returns whether the date and the time are valid.
-    fn is_possible(&self) -> bool {
+    fn is_valid(&self) -> bool {
         let Civil { year, month, day } = self.civil;
         year <= YEAR_MAX
             && (1..=12).contains(&month)
@@ -370,12 +375,12 @@ pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName, now_ms: i64) -> 
         offset: None,
     };
     let (pieces, mut rest) = (pieces(pattern, LETTERS)?, text);
-    for (place, piece) in pieces.iter().enumerate() {
+    for (position, piece) in pieces.iter().enumerate() {
         rest = match piece {
             PatternToken::Text(fixed) => rest.strip_prefix(fixed.as_str()),
             PatternToken::Field(letter, count) => {
-                let is_tight = matches!(pieces.get(place + 1), Some(PatternToken::Field(..)));
-                read.take((*letter, *count), is_tight, rest)
+                let is_fixed_width = matches!(pieces.get(position + 1), Some(PatternToken::Field(..)));
+                read.take((*letter, *count), is_fixed_width, rest)
             }
         }
         .ok_or_else(wrong)?;
@@ -386,7 +391,7 @@ pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName, now_ms: i64) -> 
     if read.has_two_digit_year {
         read.choose_century(now_ms);
     }
-    if !read.is_possible() {
+    if !read.is_valid() {
         return Err(wrong());
     }
     let second = read.hour * 3600 + read.minute * 60 + read.second;
@@ -405,7 +410,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_reads_back() {
+    fn format_and_parse_round_trip() {
         let utc = ZoneName::Offset(0);
         let at = 1_577_934_245_123;
         for (pattern, text) in [
@@ -420,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_refused() {
+    fn mismatched_input_is_rejected() {
         let utc = ZoneName::Offset(0);
         for text in ["nope", "2020-13-01 00:00:00", "2020-01-02", "2020-02-30 00:00:00", "é"] {
             assert!(parse(text, DEFAULT, &utc, 0).is_err(), "{text}");
@@ -428,7 +433,7 @@ mod tests {
         for year in ["999999999", "1577934245123"] {
             assert!(
                 parse(year, "yyyy", &utc, 0).is_err(),
-                "the milliseconds of the year {year} are no Integer"
+                "the milliseconds of year {year} are not an integer"
             );
         }
         assert!(format(0, "foo", &utc).is_err());

@@ -65,7 +65,7 @@ pub(super) fn parse_offset(text: &str) -> Option<i32> {
 
 /// Returns a day with the same rules within the years that the data covers. The calendar repeats itself after 400 years, and no zone
 /// changes its rules more than 7,000 years from now.
-fn within_data(days: i64) -> i64 {
+fn equivalent_supported_day(days: i64) -> i64 {
     const CYCLE_DAYS: i64 = 146_097;
     const DAYS_MAX: i64 = 19 * CYCLE_DAYS;
     if days.abs() <= DAYS_MAX { days } else { days.signum() * (DAYS_MAX - CYCLE_DAYS) + days % CYCLE_DAYS }
@@ -76,8 +76,8 @@ pub(super) fn at_instant(zone: &ZoneName, utc_seconds: i64) -> Result<Zone, Exec
     match zone {
         ZoneName::Offset(seconds) => Ok(Zone::Offset(*seconds)),
         ZoneName::Named(name) => {
-            let covered =
-                within_data(utc_seconds.div_euclid(86_400)) * 86_400 + utc_seconds.rem_euclid(86_400);
+            let covered = equivalent_supported_day(utc_seconds.div_euclid(86_400)) * 86_400
+                + utc_seconds.rem_euclid(86_400);
             let timestamp = Timestamp::from_second(covered).map_err(|error| invalid(error.to_string()))?;
             Ok(Zone::Named { name: name.clone(), offset_seconds: find(name)?.to_offset(timestamp).seconds() })
         }
@@ -108,7 +108,7 @@ pub(super) fn instants_of(zone: &ZoneName, days: i64, second_of_day: i64) -> Res
     match zone {
         ZoneName::Offset(seconds) => Ok([local - i64::from(*seconds); 2]),
         ZoneName::Named(name) => {
-            let Civil { year, month, day } = civil_of(within_data(days));
+            let Civil { year, month, day } = civil_of(equivalent_supported_day(days));
             let time =
                 [second_of_day / 3600, second_of_day / 60 % 60, second_of_day % 60].map(|part| part as i8);
             let civil = CivilDateTime::new(year as i16, month as i8, day as i8, time[0], time[1], time[2], 0)

@@ -125,7 +125,7 @@ impl Segment {
         context: &mut Context<'_>,
     ) -> Result<bool, ExecError> {
         let Some(predicate) = &self.end_predicate else { return Ok(true) };
-        context.note(|| Read::Node(node));
+        context.record_read(|| Read::Node(node));
         row[self.end] = Value::Node(node);
         predicate.holds(row, context)
     }

@@ -183,11 +183,11 @@ impl ProductGraph {
                 for step in &steps {
                     context.step()?;
                     let (start, end) =
-                        if side == FORWARD { (node, step.neighbour) } else { (step.neighbour, node) };
+                        if side == FORWARD { (node, step.neighbor) } else { (step.neighbor, node) };
                     let is_other_start =
                         next == self.vertices[SOURCE].state && start != self.vertices[SOURCE].node;
                     if !is_other_start && transition.allows(start, step.relationship, end, row, context)? {
-                        let far = self.reach(side, step.neighbour, next, automaton);
+                        let far = self.reach(side, step.neighbor, next, automaton);
                         self.link(side, near, Some(step.relationship), far);
                     }
                 }
@@ -212,8 +212,10 @@ impl ProductGraph {
             if side == FORWARD {
                 let is_other_end =
                     number + 1 == automaton.segments.len() && self.to.is_some_and(|to| to != node);
-                if let Some(segment) =
-                    automaton.segments.get(number).filter(|one| one.may_end_after(offset) && !is_other_end)
+                if let Some(segment) = automaton
+                    .segments
+                    .get(number)
+                    .filter(|segment| segment.may_end_after(offset) && !is_other_end)
                     && segment.may_end_at(node, row, context)?
                 {
                     let far =

@@ -106,8 +106,8 @@ impl Hnsw {
     pub(super) fn remove(&mut self, entity: u64) {
         let Some(point) = self.point_of.remove(&entity) else { return };
         let entities = self.entities.get_mut(point);
-        if let Ok(place) = entities.binary_search(&entity) {
-            entities.remove(place);
+        if let Ok(position) = entities.binary_search(&entity) {
+            entities.remove(position);
         }
         self.vacant += usize::from(entities.is_empty());
     }
@@ -137,7 +137,7 @@ impl Hnsw {
         self.entities.push(smallvec![entity]);
         self.point_of.insert(entity, point);
         for (layer, links) in links.iter().enumerate() {
-            links.as_slice().iter().for_each(|neighbour| self.link(*neighbour, point, layer));
+            links.as_slice().iter().for_each(|neighbor| self.link(*neighbor, point, layer));
         }
         if self.entry.is_none() || top > self.height() {
             self.entry = Some(point);

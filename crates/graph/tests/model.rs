@@ -199,7 +199,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
 
     #[test]
-    fn a_draft_is_its_model(
+    fn a_draft_matches_the_model(
         steps in prop::collection::vec(step(), 0..120),
         first_id in prop::sample::select(vec![0, (1 << 32) - 5, (1 << 40) - 5, limits::IDS_MAX - 20]),
     ) {
@@ -230,10 +230,10 @@ proptest! {
             view.verify().map_err(TestCaseError::fail)?;
             prop_assert_eq!(read_back(&view), model);
             prop_assert_eq!(view.fingerprint(), fingerprint);
-            differences_are_those_of_the_models(&view, &draft)?;
+            differences_match_the_model(&view, &draft)?;
         }
         let view = draft.view();
-        the_undo_log_leads_back(draft, &empty)?;
+        the_undo_log_restores_the_graph(draft, &empty)?;
         replayed_effects_give_the_same_graph(empty, &log, &view)?;
         snapshots_give_the_same_graph(&view)?;
     }
@@ -245,15 +245,15 @@ proptest! {
     }
 }
 
-fn differences_are_those_of_the_models(old: &Graph, new: &Graph) -> Result<(), TestCaseError> {
+fn differences_match_the_model(old: &Graph, new: &Graph) -> Result<(), TestCaseError> {
     let mut expected = BTreeSet::new();
-    for (one, other) in [(read_back(old), read_back(new)), (read_back(new), read_back(old))] {
+    for (left, right) in [(read_back(old), read_back(new)), (read_back(new), read_back(old))] {
         let changed_keys = |own: &BTreeMap<u32, Value>, others: &BTreeMap<u32, Value>| -> Vec<KeyId> {
             let is_same = |key| others.get(key).is_some_and(|value| compare::identical(value, &own[key]));
             own.keys().filter(|key| !is_same(*key)).map(|key| KeyId(*key)).collect()
         };
-        for (id, (labels, properties)) in one.nodes.iter().map(|(id, node)| (NodeId(*id), node)) {
-            let Some((other_labels, others)) = other.nodes.get(&id.0) else {
+        for (id, (labels, properties)) in left.nodes.iter().map(|(id, node)| (NodeId(*id), node)) {
+            let Some((other_labels, others)) = right.nodes.get(&id.0) else {
                 expected.insert(Difference::Node(id));
                 continue;
             };
@@ -263,8 +263,8 @@ fn differences_are_those_of_the_models(old: &Graph, new: &Graph) -> Result<(), T
                 changed_keys(properties, others).into_iter().map(|key| Difference::NodeProperty(id, key)),
             );
         }
-        for (id, (.., properties)) in one.relationships.iter().map(|(id, own)| (RelationshipId(*id), own)) {
-            let Some((.., others)) = other.relationships.get(&id.0) else {
+        for (id, (.., properties)) in left.relationships.iter().map(|(id, own)| (RelationshipId(*id), own)) {
+            let Some((.., others)) = right.relationships.get(&id.0) else {
                 expected.insert(Difference::Relationship(id));
                 continue;
             };
@@ -276,7 +276,7 @@ fn differences_are_those_of_the_models(old: &Graph, new: &Graph) -> Result<(), T
     Ok(())
 }
 
-fn the_undo_log_leads_back(mut draft: Draft, before: &Draft) -> Result<(), TestCaseError> {
+fn the_undo_log_restores_the_graph(mut draft: Draft, before: &Draft) -> Result<(), TestCaseError> {
     let name = Arc::from("D");
     for effect in [
         Effect::CreateToken { kind: TokenKind::Label, id: 3, name },
@@ -284,18 +284,18 @@ fn the_undo_log_leads_back(mut draft: Draft, before: &Draft) -> Result<(), TestC
         Effect::DropIndex { name: "words".into() },
         Effect::DropConstraint { name: "one".into() },
     ] {
-        draft.apply(&effect).expect("it fits");
+        draft.apply(&effect).expect("valid effect");
     }
-    let (mut rest, mut inverses) = (draft.undo_log().expect("it is kept"), Vec::new());
+    let (mut rest, mut inverses) = (draft.undo_log().expect("the undo log is enabled"), Vec::new());
     while !rest.is_empty() {
-        inverses.push(decode_effect(&mut rest).expect("it is whole"));
+        inverses.push(decode_effect(&mut rest).expect("decode succeeds"));
     }
-    inverses.iter().rev().try_for_each(|inverse| draft.undo(inverse)).expect("each of them fits");
+    inverses.iter().rev().try_for_each(|inverse| draft.undo(inverse)).expect("valid effect");
     draft.verify().map_err(TestCaseError::fail)?;
-    let figures = |graph: &Graph| {
+    let stats = |graph: &Graph| {
         (graph.fingerprint(), graph.size_bytes(), graph.schema_epoch(), graph.next_index_id())
     };
-    prop_assert_eq!(figures(&draft), figures(before));
+    prop_assert_eq!(stats(&draft), stats(before));
     prop_assert_eq!(draft.indexes().collect::<Vec<_>>(), before.indexes().collect::<Vec<_>>());
     Ok(())
 }
@@ -329,14 +329,14 @@ fn snapshots_give_the_same_graph(view: &View) -> Result<(), TestCaseError> {
     for at in (0..bytes.len()).step_by(1 + bytes.len() / 40) {
         let mut flipped = bytes.clone();
         flipped[at] ^= 1 << (at % 8);
-        prop_assert!(read_snapshot(&mut &flipped[..]).is_err(), "a flipped bit at {} was not found", at);
-        prop_assert!(read_snapshot(&mut &bytes[..at]).is_err(), "a cut at {} was not found", at);
+        prop_assert!(read_snapshot(&mut &flipped[..]).is_err(), "undetected bit flip at {}", at);
+        prop_assert!(read_snapshot(&mut &bytes[..at]).is_err(), "undetected truncation at {}", at);
     }
     Ok(())
 }
 
 #[test]
-fn an_index_is_about_nodes_or_about_relationships() {
+fn an_index_cannot_mix_nodes_and_relationships() {
     let mut draft = prepared();
     let others = vec![EntityKind::Relationship(TypeId(0))];
     let mixed = IndexDefinition {
@@ -353,7 +353,7 @@ fn an_index_is_about_nodes_or_about_relationships() {
 }
 
 #[test]
-fn index_look_ups_are_what_a_scan_would_find() {
+fn index_lookups_match_a_scan() {
     let mut draft = prepared();
     let values = [
         Value::Integer(1),
@@ -399,7 +399,7 @@ fn index_look_ups_are_what_a_scan_would_find() {
 /// Generated schemas have thousands of indexes and constraints. All versions of the graph share them, and a
 /// write reads only those that cover its labels.
 #[test]
-fn thousands_of_indexes_and_constraints_stand_beside_each_other() {
+fn scales_to_thousands_of_indexes_and_constraints() {
     const COUNT: u32 = 4_200;
     let mut draft = prepared();
     let mut views = vec![draft.view()];
@@ -441,11 +441,13 @@ fn thousands_of_indexes_and_constraints_stand_beside_each_other() {
     assert_eq!(on_it, ["L7"]);
     assert_eq!(draft.index_named("L7").map(|index| draft.index_statistics(index.id)), Some((1, 1)));
     for number in (0..COUNT).step_by(2) {
-        draft.apply(&Effect::DropConstraint { name: format!("L{number}").into() }).expect("it is there");
+        draft
+            .apply(&Effect::DropConstraint { name: format!("L{number}").into() })
+            .expect("the entity exists");
     }
     assert_eq!(draft.indexes().filter(|index| index.name.starts_with('L')).count() as u32, COUNT / 2);
-    assert_eq!(draft.constraints().count(), 1, "the one that was there before");
-    draft.verify().expect("indexes are what a scan finds");
+    assert_eq!(draft.constraints().count(), 1, "only the preexisting one");
+    draft.verify().expect("indexes match a scan");
 }
 
 /// Returns a snapshot of several sections, which is loaded on two threads. The first relationship ends at `first_end`.
@@ -466,11 +468,12 @@ fn large_snapshot(first_end: u64) -> (Vec<u8>, u128) {
 }
 
 #[test]
-fn a_large_snapshot_is_loaded_whole_or_refused_by_either_thread() {
+fn a_large_snapshot_is_fully_loaded_or_rejected_by_either_thread() {
     let (bytes, fingerprint) = large_snapshot(0);
-    let view = read_snapshot(&mut &bytes[..]).expect("the snapshot is whole");
+    let view = read_snapshot(&mut &bytes[..]).expect("the snapshot is intact");
     assert_eq!((view.fingerprint(), view.verify()), (fingerprint, Ok(())));
-    let error_of = |bytes: &[u8]| read_snapshot(&mut &bytes[..]).err().expect("it is damaged").to_string();
+    let error_of =
+        |bytes: &[u8]| read_snapshot(&mut &bytes[..]).err().expect("the snapshot is corrupt").to_string();
     for at in [bytes.len() / 100, bytes.len() / 2, bytes.len() - 20] {
         let mut flipped = bytes.clone();
         flipped[at] ^= 1;
@@ -481,7 +484,7 @@ fn a_large_snapshot_is_loaded_whole_or_refused_by_either_thread() {
 }
 
 #[test]
-fn an_index_id_without_a_successor_is_refused() {
+fn the_maximum_index_id_is_rejected() {
     let mut draft = prepared();
     let first = draft.indexes().next().expect("an index").clone();
     let last = IndexDefinition { id: IndexId(u32::MAX), name: Arc::from("last"), ..first };
