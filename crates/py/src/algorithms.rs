@@ -24,14 +24,15 @@ use samyama_session::shares::memory::Charge;
 use crate::convert::{Opaque, from_procedure, plain_to_python};
 use crate::interpreter;
 
-/// A transaction of the mode `write` has about this many numbers, so that it holds up other writes only for milliseconds.
+/// The approximate number of values per transaction in `write` mode, small enough to delay other writes by
+/// only milliseconds.
 const WRITE_BATCH_VALUES: usize = 8192;
 
-/// What is charged for an array beside its values. It covers the array's name and configuration in Python. The charges of a session
-/// are rounded down to this size, so a smaller one would be free for whoever opens a session for each array.
+/// The fixed charge per array, covering its name and configuration in Python. Session charges are rounded
+/// down to this size, so a client could evade a smaller charge by opening one session per array.
 const ARRAY_OVERHEAD_BYTES: usize = 64 << 10;
 
-/// An array or an adjacency. Its memory counts towards the share of the user who has made it.
+/// An array or adjacency structure, charged to the user who created it.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct EngineArray {
     operand: Operand,
@@ -110,7 +111,7 @@ pub fn algorithm_operations() -> Vec<OperationSignature> {
         .collect()
 }
 
-/// The progress of the operation that a call runs at present.
+/// The progress of a call's current operation.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct ProgressGauge(Arc<TaskProgress>);
 
@@ -126,7 +127,7 @@ impl ProgressGauge {
     }
 }
 
-/// What a user may read. A projection keeps that of its creator.
+/// What a user may read. A projection retains its creator's scope.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct ReadScope(samyama_graph::ReadScope);
 
@@ -137,7 +138,7 @@ impl ReadScope {
     }
 }
 
-/// Frees a Python object at once, and not when some thread next enters the interpreter.
+/// Frees a Python object immediately instead of the next time a thread takes the GIL.
 struct OwnedObject(Option<Py<PyAny>>);
 
 impl Drop for OwnedObject {
@@ -162,7 +163,7 @@ pub enum AlgorithmRequest {
         progress: Arc<TaskProgress>,
     },
     Emit(Box<dyn RowCursor>),
-    /// The first `id_columns` have node ids.
+    /// The first `id_columns` columns contain node ids.
     Batch {
         table: TableRows,
         id_columns: usize,
@@ -178,10 +179,9 @@ pub enum AlgorithmReply {
     List(Vec<AlgorithmReply>),
 }
 
-/// What becomes of a request.
 pub enum Performed {
     Reply(AlgorithmReply),
-    /// The procedure returns these rows before it goes on.
+    /// The procedure returns these rows before it continues.
     Rows(Box<dyn RowCursor>),
 }
 
@@ -234,7 +234,7 @@ impl AlgorithmRequest {
         })
     }
 
-    /// `kept` are the arguments of the call that have stayed in the engine. They replace the operands of the same names.
+    /// `kept` holds the call arguments that stayed in the engine. They override operands with the same names.
     pub fn perform(
         self,
         kept: &[(Arc<str>, Value)],
@@ -268,7 +268,8 @@ impl AlgorithmRequest {
                     count,
                 ])
             }
-            // The arrays outlive the statement, so they count towards the memory of the node and not towards its limit.
+            // The arrays outlive the statement, so they count toward the node's memory limit rather than the
+            // statement's.
             Self::Compute { operation, mut operands, memory_bytes, threads, progress } => untracked(|| {
                 for ((field, _), operand) in operation.fields.iter().zip(&mut operands) {
                     if let Some((_, value)) = kept.iter().find(|(name, _)| **name == **field) {

@@ -32,7 +32,7 @@ impl ArrowEncoder {
         Ok(Self(Mutex::new(encoder.map_err(|error| PyValueError::new_err(error.to_string()))?)))
     }
 
-    /// Adds rows that have been fetched as tuples already.
+    /// Adds rows that were already fetched as tuples.
     fn add(&self, rows: Vec<Vec<Bound<'_, PyAny>>>) -> PyResult<()> {
         for row in rows {
             self.push(&row.iter().map(from_procedure).collect::<PyResult<Vec<_>>>()?);

@@ -18,7 +18,7 @@ use samyama_replica::state_machine::Machine;
 use crate::convert::plain_to_python;
 use crate::panics::detached;
 
-/// A graph in memory that belongs to no database. All methods raise `OSError` for a file that is damaged or cannot be used.
+/// A standalone in-memory graph. All methods raise `OSError` for a corrupt or inaccessible file.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct LoadedGraph(pub View);
 
@@ -36,8 +36,8 @@ impl LoadedGraph {
         Ok(detached(py, || samyama_graph::check_snapshot(&mut BufReader::new(File::open(path)?)))??)
     }
 
-    /// Builds the graph from the snapshot and the log of a stopped database. Also returns its fingerprint after the transaction
-    /// `earlier`, if these have it.
+    /// Builds the graph from the snapshot and the log of a stopped database. Also returns its fingerprint
+    /// after the transaction `earlier`, if available.
     #[staticmethod]
     fn replay(py: Python<'_>, path: PathBuf, earlier: Option<u64>) -> PyResult<(Self, Option<u128>)> {
         let replay = || -> io::Result<_> {
@@ -51,7 +51,8 @@ impl LoadedGraph {
         Ok(detached(py, replay)??)
     }
 
-    /// Returns the graph after the next transactions of a run, up to the number `last`. Checks the fingerprint after each.
+    /// Applies archived transactions up to `last`, verifying the fingerprint after each, and returns the
+    /// resulting graph.
     fn after(&self, py: Python<'_>, run: &HistoryRun, last: u64) -> PyResult<Self> {
         let apply = || -> io::Result<View> {
             let (mut draft, first) = (Draft::new(&self.0), self.0.transaction_number() + 1);
@@ -73,7 +74,7 @@ impl LoadedGraph {
         self.0.fingerprint()
     }
 
-    /// Replaces the content of an existing file by the graph.
+    /// Overwrites an existing file with the graph.
     fn write(&self, py: Python<'_>, path: PathBuf) -> PyResult<()> {
         let open = || File::options().write(true).truncate(true).open(path);
         Ok(detached(py, || samyama_graph::write_snapshot(&self.0, &mut BufWriter::new(open()?)))??)
@@ -110,7 +111,7 @@ fn position(Position { number, commit_us, fingerprint }: Position) -> (u64, u64,
 
 #[pymethods]
 impl HistoryRun {
-    /// Raises `OSError` if the bytes are damaged.
+    /// Raises `OSError` if the bytes are corrupt.
     #[new]
     fn new(py: Python<'_>, bytes: &[u8]) -> PyResult<Self> {
         let segments = detached(py, || run::read(bytes))??;
@@ -132,7 +133,7 @@ impl HistoryRun {
         position(self.0[self.0.len() - 1].last)
     }
 
-    /// The transactions that were too large for the history, and have no effects here.
+    /// The transactions whose effects were too large for the history.
     #[getter]
     fn without_effects(&self) -> Vec<u64> {
         self.records()

@@ -1,9 +1,9 @@
 //! The Python class for a Bolt connection. It has the same methods as an embedded session and uses the native
 //! client.
 //!
-//! It sends one request at a time and waits for the answer. A call that a signal breaks off leaves answers
-//! unread. `reset` reads and drops them, so that the connection can be used again. The class does not retry,
-//! route or pool connections.
+//! It sends one request at a time and waits for the response. A call interrupted by a signal leaves responses
+//! unread; `reset` drains them so that the connection can be reused. The class does no retrying, routing or
+//! pooling.
 
 use std::io;
 use std::path::PathBuf;
@@ -34,18 +34,18 @@ use crate::panics::detached;
 use crate::session::read_options;
 use crate::signals::unless_interrupted;
 
-/// The versions that the client accepts. Neo4j 5.26 has only the last one.
+/// The accepted protocol versions. Neo4j 5.26 supports only the last.
 const VERSIONS: [Version; 3] = [Version::NEWEST, Version::new(6, 0), Version::new(5, 8)];
-/// How long a server may take to answer RESET.
+/// How long a server may take to respond to RESET.
 const RESET_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A connection. If several threads call it, one call waits for the other.
+/// A Bolt connection. Concurrent calls are serialized.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct Client {
     connection: Mutex<Option<(Connection, Runtime)>>,
     /// The id of the process that connected.
     process: u32,
-    /// Has one permit while somebody wants the running call to end.
+    /// Holds a permit while an interrupt is pending.
     interrupted: Notify,
 }
 
@@ -58,7 +58,7 @@ impl Drop for Client {
     }
 }
 
-/// A TCP stream, or one inside TLS.
+/// A plain TCP or TLS stream.
 trait Wire: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Wire for S {}
@@ -66,9 +66,9 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Wire for S {}
 struct Connection {
     client: BoltClient<Box<dyn Wire>>,
     records: RecordReader,
-    /// The number of requests whose last answer has not been read.
+    /// The number of requests whose final response has not been read.
     unanswered: usize,
-    /// True while a request is being sent. If this is broken off, the server cannot understand what follows.
+    /// True while a request is being sent. An interrupted send leaves the stream out of sync.
     sending: bool,
 }
 
@@ -114,7 +114,7 @@ impl Failed {
 }
 
 impl Connection {
-    /// Connects, with TLS if `trust` says which servers to trust, and logs on.
+    /// Connects and logs in, using TLS if `trust` is set.
     async fn open(
         address: &str,
         user_agent: &str,
@@ -154,8 +154,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns the last answer to the oldest unanswered request. The records before it are given to
-    /// `take`.
+    /// Returns the final response to the oldest pending request, passing any preceding records to `take`.
     async fn answer(&mut self, mut take: Option<&mut (dyn FnMut(Vec<Value>) + Send)>) -> Result<Map, Failed> {
         loop {
             let answer = match self.client.response().await? {
@@ -178,7 +177,7 @@ impl Connection {
         }
     }
 
-    /// Sends RESET, and reads the answers to all earlier requests.
+    /// Sends RESET and drains the responses to all earlier requests.
     async fn reset(&mut self) -> Result<(), Failed> {
         self.client.send_reset();
         self.send().await?;
@@ -192,7 +191,7 @@ impl Connection {
     }
 }
 
-/// Does the TLS handshake with the server at `address`, which is `host:port`.
+/// Performs the TLS handshake with the server at `address`, which is `host:port`.
 async fn encrypt(stream: TcpStream, address: &str, trust: &Trust) -> Result<Box<dyn Wire>, ClientError> {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
     let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
@@ -213,8 +212,8 @@ fn texts(value: Option<&Value>) -> Vec<String> {
 }
 
 impl Client {
-    /// Runs `work` on the connection without the GIL. Drops the connection if it has failed or `work` has
-    /// timed out; later calls then fail.
+    /// Runs `work` on the connection without the GIL. A connection error or timeout closes the connection,
+    /// and later calls fail.
     fn with<T: Send>(
         &self,
         py: Python<'_>,
@@ -246,10 +245,10 @@ impl Client {
 
 #[pymethods]
 impl Client {
-    /// Connects to `host:port` and logs on, as a user if `credentials` are a name and a password. Raises the
-    /// server's error if it refuses them. `verify` is None for a connection without TLS, and False to accept
-    /// every certificate. Otherwise the server's authority must be in the PEM file `authority_file`, or
-    /// trusted by the system if that is None.
+    /// Connects to `host:port` and logs in with `credentials`, an optional user name and password. Raises the
+    /// server's error if they are rejected. `verify` is None to disable TLS and False to accept any
+    /// certificate. Otherwise the server's CA must be in the PEM file `authority_file`, or in the system
+    /// trust store if no file is given.
     #[staticmethod]
     #[pyo3(signature = (address, user_agent, timeout_s, credentials, verify = None, authority_file = None))]
     fn connect(
@@ -295,7 +294,7 @@ impl Client {
         }
     }
 
-    /// Begins an explicit transaction. The options are those of `Session.begin`.
+    /// Begins an explicit transaction. Takes the same options as `Session.begin`.
     fn begin(&self, py: Python<'_>, options: Option<&Bound<'_, PyDict>>) -> PyResult<()> {
         let options = read_options(options)?;
         self.with(py, async move |connection| {
@@ -305,7 +304,7 @@ impl Client {
         })
     }
 
-    /// Compiles a statement. Returns the names of its columns and the number of its result.
+    /// Compiles a statement and returns its column names and result id.
     fn run(
         &self,
         py: Python<'_>,
@@ -327,8 +326,8 @@ impl Client {
         Ok((texts(success.get("fields")), qid))
     }
 
-    /// Returns the next rows of a result, at most `n` (all if None). Also returns the summary if these were
-    /// the last rows. With `into`, the rows go there and are not returned.
+    /// Returns up to `n` rows (all if None), plus the summary once the result is exhausted. If `into` is
+    /// given, it receives the rows instead.
     fn pull<'py>(
         &self,
         py: Python<'py>,
@@ -375,21 +374,20 @@ impl Client {
         })
     }
 
-    /// Ends the call that runs on another thread. If none runs, ends the next one. `reset` must be called
-    /// afterwards.
+    /// Interrupts the call running on another thread, or the next call if there is none. Call `reset`
+    /// afterward.
     fn interrupt(&self) {
         self.interrupted.notify_one();
     }
 
-    /// Does nothing. It is called when nobody will read the rest of a result, and a server produces no
-    /// further rows before the next request anyway.
+    /// A no-op: the server sends no more rows of an abandoned result unless they are requested.
     #[allow(clippy::unused_self)]
     fn abandon(&self, _qid: i64) {}
 
-    /// Ends everything that the server does for this connection, which can then be used like a new one.
-    /// Raises TimeoutError if the server does not stop in time; the connection is then closed.
+    /// Cancels all server-side work on this connection so that it can be reused. Closes the connection and
+    /// raises TimeoutError if the server does not stop in time.
     fn reset(&self, py: Python<'_>) -> PyResult<()> {
-        // Removes the permit of an interrupt that found no running call, because it must not end this call.
+        // Consume any leftover interrupt so that it does not cancel this call.
         let _came_too_late = self.interrupted.notified().now_or_never();
         self.with(py, async |connection| {
             tokio::time::timeout(RESET_TIMEOUT, connection.reset())
@@ -415,7 +413,7 @@ impl Client {
         convert::plain_to_python(py, &table)
     }
 
-    /// Closes the connection without sending anything. The server notices by itself.
+    /// Closes the socket without sending GOODBYE.
     fn close(&self, py: Python<'_>) -> PyResult<()> {
         detached(py, || drop(self.connection.lock().take()))
     }

@@ -25,18 +25,18 @@ use samyama_graph::{
 
 use crate::panics::catch_panic;
 
-/// How deep lists and maps from Python may be nested.
+/// The maximum nesting depth of Python lists and maps.
 pub const DEPTH_MAX: usize = 256;
 
 /// The rows that a pull returns, and the summary if they were the last ones.
 pub type Pulled<'py> = (Bound<'py, PyList>, Option<Bound<'py, PyAny>>);
 
 thread_local! {
-    /// The rows of a bulk write all have the same keys, which therefore share their memory.
+    /// The rows of a bulk write have the same keys, so they are interned.
     static KEYS: RefCell<Interner> = RefCell::default();
 }
 
-/// Returns the module `samyama.types`. It is kept, because nothing can be imported in a `__del__` that runs at the exit.
+/// Returns the `samyama.types` module. It is cached because imports fail in a `__del__` at interpreter exit.
 fn types_module(py: Python<'_>) -> PyResult<Bound<'_, PyModule>> {
     static MODULE: PyOnceLock<Py<PyModule>> = PyOnceLock::new();
     Ok(MODULE.get_or_try_init(py, || py.import("samyama.types").map(Bound::unbind))?.bind(py).clone())
@@ -51,7 +51,7 @@ pub fn values_to_rust(py: Python<'_>, objects: &[Py<PyAny>]) -> PyResult<Vec<Val
     catch_panic(py, || objects.iter().map(|object| to_rust(object.bind(py), 0, other_to_rust)).collect())
 }
 
-/// A value that a Python procedure can only pass on. It loses nothing on the way, and costs no conversion.
+/// An opaque value that a Python procedure passes through losslessly, without conversion.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct Opaque {
     value: Value,
@@ -174,7 +174,8 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
             let (seconds, nanoseconds, offset, zone): (i64, u32, i32, Option<String>) = parts.extract()?;
             let zone = match zone {
                 None => Zone::Offset(offset),
-                // The instant is kept, as over Bolt. Python's rules for the zone may differ, or it may have a time that was skipped.
+                // Preserve the instant, as Bolt does. Python's zone rules may differ, or the local time may
+                // fall in a gap.
                 Some(name) => match zone_offset_at_instant(&name, seconds) {
                     Some(offset_seconds) => Zone::Named { name: name.into(), offset_seconds },
                     None => return Err(PyValueError::new_err(format!("the time zone `{name}` is unknown"))),
@@ -246,8 +247,7 @@ struct Converter<'a, 'py> {
     py: Python<'py>,
     types: Bound<'py, PyModule>,
     collected: &'a Collected,
-    /// The copies of nodes among the rows, by graph and id. The copy of a relationship has only the ids of its
-    /// nodes.
+    /// The detached nodes in the rows, by graph and id. A detached relationship stores only its endpoint ids.
     copies: HashMap<(&'a str, i64), &'a CopiedNode>,
 }
 
@@ -402,7 +402,7 @@ impl<'a, 'py> Converter<'a, 'py> {
     }
 }
 
-/// Adds all copies of nodes that a value contains.
+/// Collects the detached nodes in a value.
 fn note_copies<'a>(value: &'a Value, copies: &mut HashMap<(&'a str, i64), &'a CopiedNode>) {
     match value {
         Value::Copied(copied) => {

@@ -27,8 +27,8 @@ const CHECK_INTERVAL_BYTES: usize = 1 << 20;
 
 /// The memory that Python holds for one call. It counts like an allocation of the statement's thread until it is dropped.
 pub struct Footprint {
-    /// A built-in procedure runs in this process, and may keep every reply. A user's code keeps them in its worker, or
-    /// in the program that embeds the database.
+    /// A built-in procedure runs in this process and may retain every reply. User code retains them in its
+    /// worker or in the host application.
     is_built_in: bool,
     bytes: usize,
 }
@@ -49,7 +49,7 @@ impl Footprint {
         Ok(())
     }
 
-    /// Charges the Python objects of a table, and makes sure that there is room to process them.
+    /// Charges for a table's Python objects and checks that there is enough memory to process them.
     pub fn add_table(
         &mut self,
         columns: &[Arc<str>],
@@ -81,14 +81,14 @@ impl Drop for Footprint {
     }
 }
 
-/// Adds up what `rows_to_python` allocates, and fails as soon as the statement does not have that much.
+/// Sums the allocations of `rows_to_python`, failing as soon as they exceed the statement's budget.
 struct PythonSize<'a> {
     table: &'a Collected,
     context: &'a dyn ProcedureContext,
     is_built_in: bool,
     bytes: usize,
     longest_string_bytes: usize,
-    /// An end of a copied relationship can be any copied node of the table.
+    /// An endpoint of a copied relationship can be any copied node of the table.
     largest_copy_bytes: usize,
     copied_ends: usize,
 }
@@ -105,7 +105,8 @@ impl PythonSize<'_> {
     }
 
     fn string(&mut self, text: &str) -> Result<(), ExecError> {
-        // The widest character decides the width of all. Built-in procedures quote names, which lengthens some characters.
+        // The widest character determines the storage width. Built-in procedures quote names, which lengthens
+        // some characters.
         let (width, mut length) = if text.is_ascii() { (1, text.len()) } else { (4, text.chars().count()) };
         if self.is_built_in {
             for &byte in text.as_bytes() {
@@ -194,12 +195,12 @@ impl PythonSize<'_> {
     }
 }
 
-/// Returns whether the engine's copy of a Python object takes at most `bytes_max`, in a time that `bytes_max` bounds.
+/// Returns whether the engine's copy of a Python object fits in `bytes_max`. Runs in O(`bytes_max`) time.
 pub fn fits_in_engine(object: &Bound<'_, PyAny>, bytes_max: usize) -> bool {
     remainder(object, bytes_max, 0).is_some()
 }
 
-/// Returns what the copy of an object leaves of `bytes`.
+/// Returns how much of `bytes` remains after copying the object.
 fn remainder(object: &Bound<'_, PyAny>, bytes: usize, depth: usize) -> Option<usize> {
     let bytes = bytes.checked_sub(size_of::<Value>())?;
     let of_item = |bytes, item: Bound<'_, PyAny>| remainder(&item, bytes, depth + 1);

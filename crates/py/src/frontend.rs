@@ -26,12 +26,11 @@ pub struct PythonFrontend {
     raise_in: Py<PyAny>,
     /// The function `samyama._cypher.compile.do_nothing`.
     do_nothing: Py<PyAny>,
-    /// The running compilations. The lock is held while an exception is raised in a thread, so that it hits
-    /// the compilation for which it is meant, or none.
+    /// The running compilations. The lock is held while raising an exception in a thread, so that it cannot
+    /// hit the wrong compilation.
     running: Mutex<Compilations>,
 }
 
-/// The compilations in this process, by number.
 type Compilations = HashMap<u64, CompilationThread>;
 
 /// The thread on which a compilation runs, and whether an exception was raised in it.
@@ -63,7 +62,7 @@ impl PythonFrontend {
         self.running.lock_py_attached(py).unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Compiles a text. `interrupt` can end this compilation, but not what runs on this thread after it.
+    /// Compiles a query. `interrupt` can cancel this compilation but not later work on the thread.
     fn call(&self, py: Python<'_>, number: u64, request: &CompileRequest) -> PyResult<Vec<u8>> {
         let thread = self.thread.bind(py).call0()?.extract()?;
         let arguments = arguments(py, request)?;
@@ -71,9 +70,9 @@ impl PythonFrontend {
         let compiled = self.compile.bind(py).call1(arguments);
         let ended = self.running(py).remove(&number);
         if ended.is_some_and(|running| running.is_interrupted) {
-            // The compilation may have ended before the thread has raised the exception. It is raised now,
-            // because a thread does so when it enters a function. `PyThreadState_SetAsyncExc` could also remove
-            // the exception, but then Python would look for it at every call in every thread from then on.
+            // The compilation may have finished with the exception still pending. Entering a Python function
+            // triggers it. `PyThreadState_SetAsyncExc` could clear it instead, but Python would then keep
+            // checking for it on every call in every thread.
             drop(self.do_nothing.bind(py).call0());
         }
         document(&compiled?)
@@ -144,8 +143,8 @@ fn document(plan: &Bound<'_, PyAny>) -> PyResult<Vec<u8>> {
     Ok(plan.cast::<PyBytes>()?.as_bytes().to_vec())
 }
 
-/// Converts an exception to a compile error. A `samyama._cypher.errors.CypherError` has everything that the
-/// client is shown, and so has the copy from a worker. Any other exception is a bug of the front end.
+/// Converts an exception to a compile error. A `samyama._cypher.errors.CypherError`, whether local or from a
+/// worker, carries all client-visible details. Any other exception is a front-end bug.
 fn of_exception(py: Python<'_>, error: &PyErr) -> CompileError {
     let value = error.value(py);
     let text = |name: &str| value.getattr(name).and_then(|v| v.extract::<String>()).unwrap_or_default();

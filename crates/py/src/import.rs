@@ -64,7 +64,7 @@ struct ArrowBatch {
     properties: Vec<(u32, Buffers)>,
 }
 
-/// The position of a row in its batch, the kind of the reason, and the message.
+/// The row's position in its batch, the error kind and the message.
 type RejectedRow = (usize, &'static str, String);
 
 /// Turns batches of rows into the content of a snapshot.
@@ -104,7 +104,7 @@ impl GraphEncoder {
         })
     }
 
-    /// Returns what precedes the encoded rows, what follows them, and the graph's fingerprint. `tokens` are the
+    /// Returns the header and trailer for the encoded rows, and the graph's fingerprint. `tokens` are the
     /// labels, the relationship types and the property keys.
     fn finish(&self, py: Python<'_>, tokens: [Vec<String>; 3]) -> PyResult<(Vec<u8>, Vec<u8>, String)> {
         let (start, fingerprint) = detached(py, || self.0.lock().snapshot.start(&tokens))?;

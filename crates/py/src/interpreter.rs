@@ -1,7 +1,8 @@
 //! Keeps Rust code from running Python code while the interpreter shuts down.
 //!
-//! Before 3.14, Python ends a thread that waits for the GIL during its shutdown by unwinding its stack. With Rust frames on
-//! that stack, the process aborts. That concerns the threads of the engine and the daemon threads of the program.
+//! Before 3.14, Python terminates a thread that waits for the GIL during shutdown by unwinding its stack,
+//! which aborts the process if the stack has Rust frames. This affects engine threads and the application's
+//! daemon threads.
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -41,7 +42,7 @@ impl Drop for Admission {
     }
 }
 
-/// Runs `work`, for which the shutdown waits. Returns None if the shutdown has begun.
+/// Runs `work`, delaying shutdown until it returns. Returns None if shutdown has begun.
 fn admitted<T>(work: impl FnOnce() -> T) -> Option<T> {
     if IS_ADMITTED.get() {
         return Some(work());
@@ -60,8 +61,8 @@ pub fn attach<T>(work: impl FnOnce(Python<'_>) -> T) -> Option<T> {
     admitted(|| Python::try_attach(work)).flatten()
 }
 
-/// Runs `work`, which calls Python code, on a thread of the program. If the interpreter is shutting down, this is a daemon
-/// thread. It then sleeps until the process ends, as it would in Python 3.14.
+/// Runs `work`, which calls Python code, on an application thread. If the interpreter is shutting down, this
+/// is a daemon thread. It then sleeps until the process exits, as it would in Python 3.14.
 pub fn call_back<T>(py: Python<'_>, work: impl FnOnce() -> T) -> T {
     if let Some(done) = admitted(work) {
         return done;
@@ -71,8 +72,8 @@ pub fn call_back<T>(py: Python<'_>, work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Waits until all other threads have left the Python code that Rust has called, and lets none enter again. Python calls
-/// this when it exits.
+/// Waits for all other threads to return from their calls into Python and blocks new calls. Runs at
+/// interpreter exit.
 #[pyfunction]
 pub fn close_interpreter(py: Python<'_>) {
     IS_ADMITTED.set(true);

@@ -1,4 +1,4 @@
-//! Makes certificates for `samyama cluster create`.
+//! Generates certificates for `samyama cluster create`.
 
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
@@ -12,14 +12,13 @@ fn returned(issued: Result<Issued, IssueError>) -> PyResult<Pair> {
     Ok((issued.certificate, issued.key))
 }
 
-/// Makes an authority that can sign the certificates of nodes.
+/// Generates a CA for signing node certificates.
 #[pyfunction]
 pub fn make_authority(name: &str, days: u32) -> PyResult<Pair> {
     returned(samyama_tls::make_authority(name, days))
 }
 
-/// Makes a certificate for a node that is reached at these hosts. `authority` is what `make_authority` has
-/// returned.
+/// Generates a node certificate for the given hosts, signed by a CA from `make_authority`.
 #[pyfunction]
 pub fn make_certificate(authority: Pair, name: &str, hosts: Vec<String>, days: u32) -> PyResult<Pair> {
     let (certificate, key) = authority;

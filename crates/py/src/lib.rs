@@ -1,8 +1,8 @@
 //! The Python module `samyama._core`. This is the only crate that uses PyO3. It only converts between
 //! Python's objects and the server's.
 //!
-//! Three rules hold here. The GIL is never held during a wait (`py.detach`). Only the threads of the planner and
-//! of the pool enter Python on behalf of a query. A panic becomes an exception and never ends the host process.
+//! Three rules apply: the GIL is never held while waiting (`py.detach`); only planner and pool threads enter
+//! Python on behalf of a query; and a panic becomes an exception instead of terminating the host process.
 
 mod algorithms;
 mod arrow;
@@ -28,14 +28,12 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use samyama_raft::LogStore;
 
-/// Returns the engine's version.
 #[pyfunction]
 fn version() -> &'static str {
     env!("CARGO_PKG_VERSION")
 }
 
-/// Returns the names of the executor's functions, each with its smallest and largest number of arguments
-/// (None: no upper limit).
+/// Returns each executor function's name with its minimum and maximum argument count (None if unbounded).
 #[pyfunction]
 fn functions() -> Vec<(&'static str, (usize, Option<usize>))> {
     let counts = |arity: std::ops::RangeInclusive<usize>| {
@@ -83,7 +81,7 @@ fn meter_process(pid: u32) {
     samyama_session::memory::meter::include_process(pid);
 }
 
-/// Returns where this engine can keep a log.
+/// Returns the log stores that this build supports.
 #[pyfunction]
 fn log_stores() -> Vec<&'static str> {
     if cfg!(feature = "rocksdb") { vec!["files", "rocksdb"] } else { vec!["files"] }

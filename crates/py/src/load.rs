@@ -36,8 +36,8 @@ impl Connect for Encrypted {
     }
 }
 
-/// Runs a load to its end, without the GIL. `crates/bolt/src/load/spec.rs` describes the JSON of `spec`, and
-/// `tally.rs` that of the result.
+/// Runs a workload to completion without the GIL. See `crates/bolt/src/load/spec.rs` for the JSON schema of
+/// `spec`, and `tally.rs` for the result.
 #[pyfunction]
 pub fn load(py: Python<'_>, spec: &str) -> PyResult<String> {
     let spec: Spec = serde_json::from_str(spec).map_err(|error| PyValueError::new_err(error.to_string()))?;

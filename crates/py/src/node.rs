@@ -32,8 +32,8 @@ pub struct Node {
 }
 
 impl Drop for Node {
-    /// Stopping the node would wait for its threads, which a forked child does not have. The child therefore
-    /// keeps a reference for ever, so that the node is never stopped there.
+    /// Stopping the node would join threads that a forked child does not have, so the child leaks a reference
+    /// instead.
     fn drop(&mut self) {
         if std::process::id() != self.process {
             std::mem::forget(Arc::clone(&self.inner));
@@ -49,10 +49,10 @@ impl Node {
 
 #[pymethods]
 impl Node {
-    /// Starts a node. `config` is the JSON of `samyama._engine.config.Settings`. The node does not listen on an
-    /// address that is empty. `procedures` are the procedures that are defined from the start, in the form
-    /// that `define_procedures` takes. `console` is the directory with the files of the console. With a
-    /// `samyama._engine.workers.compiler.CompilerPool`, long and slow queries are compiled in its processes.
+    /// Starts a node. `config` is `samyama._engine.config.Settings` as JSON; an empty address disables its
+    /// listener. `procedures` holds the initial procedures, as for `define_procedures`. `console` is the
+    /// directory of console assets. Given a `samyama._engine.workers.compiler.CompilerPool`, the node
+    /// compiles long and slow queries in worker processes.
     #[staticmethod]
     #[pyo3(signature = (config, procedures, console=None, compilers=None))]
     fn start(
@@ -80,8 +80,8 @@ impl Node {
         Ok(Self { inner: Arc::new(inner), process: std::process::id() })
     }
 
-    /// Waits until the node has ended, for at most `timeout_s`. Returns False if it still runs. Raises
-    /// OSError if its disk has failed, and RuntimeError if it has failed otherwise.
+    /// Waits up to `timeout_s` for the node to stop. Returns False if it is still running. Raises OSError
+    /// after a disk failure and RuntimeError after any other failure.
     fn wait(&self, py: Python<'_>, timeout_s: f64) -> PyResult<bool> {
         let timeout = Duration::try_from_secs_f64(timeout_s)
             .map_err(|error| PyValueError::new_err(error.to_string()))?;
@@ -93,7 +93,7 @@ impl Node {
         }
     }
 
-    /// Stops the node. With `drain`, open transactions may end first, and the node hands over its leadership.
+    /// Stops the node. With `drain`, first lets open transactions finish and transfers leadership.
     fn stop(&self, py: Python<'_>, drain: bool) -> PyResult<()> {
         self.check_process()?;
         detached(py, || self.inner.stop(drain))
@@ -110,7 +110,7 @@ impl Node {
         self.inner.addresses().http.map(|address| address.to_string())
     }
 
-    /// Replaces the procedures that are not built in by those of a `samyama._engine.procedures.defined.Definitions`.
+    /// Replaces the user-defined procedures with a `samyama._engine.procedures.defined.Definitions`.
     fn define_procedures(&self, procedures: &Bound<'_, PyAny>) -> PyResult<()> {
         self.inner.node_context().define_procedures(defined(procedures)?).map_err(PyValueError::new_err)
     }

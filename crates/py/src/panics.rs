@@ -13,9 +13,9 @@ pub fn detached<T: Send>(py: Python<'_>, work: impl FnOnce() -> T + Send) -> PyR
     py.detach(|| catch_unwind(AssertUnwindSafe(work))).map_err(|panic| of_panic(&*panic))
 }
 
-/// Runs a conversion of values with the GIL. A panic becomes a RuntimeError, which `except Exception`
-/// catches; it would not catch PyO3's own exception for panics. It is safe to go on after the panic, because
-/// the unfinished result is dropped and the input is only read.
+/// Runs a value conversion with the GIL held. A panic becomes a RuntimeError, because `except Exception` does
+/// not catch PyO3's panic exception. This is unwind-safe: the partial result is dropped and the input is
+/// read-only.
 pub fn catch_panic<T>(py: Python<'_>, work: impl FnOnce() -> PyResult<T>) -> PyResult<T> {
     let done = interpreter::call_back(py, || catch_unwind(AssertUnwindSafe(work)));
     done.unwrap_or_else(|panic| Err(of_panic(&*panic)))

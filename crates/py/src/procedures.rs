@@ -1,7 +1,8 @@
-//! Implements the interface of procedures for Python functions.
+//! Exposes Python functions as procedures.
 //!
-//! Each call runs on a Python thread of its own (`samyama._engine.procedures.host`), and sends requests to the thread of its
-//! statement. So Python never holds a reference to the graph, and the statement can end while the function still runs.
+//! Each call runs on its own Python thread (`samyama._engine.procedures.host`) and sends requests to the
+//! statement's thread. Python therefore never holds a reference to the graph, and the statement can finish
+//! while the function is still running.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -26,14 +27,14 @@ use crate::convert::{Collected, Opaque, from_procedure, rows_to_python};
 use crate::footprint::{Footprint, fits_in_engine};
 use crate::interpreter;
 
-/// How long a statement waits for its procedure before it checks again whether it has to end.
+/// How often a statement checks for cancellation while waiting for its procedure.
 const CANCEL_POLL_INTERVAL_S: f64 = 0.02;
 
 const STREAM_BATCH_BYTES: usize = 256 * 1024;
 /// A larger request is converted only after its memory is reserved.
 const REQUEST_BYTES_FREE: usize = 256 * 1024;
 
-/// Returns the registry of all built-in procedures, of both languages.
+/// Returns the registry of all built-in procedures, Rust and Python.
 pub fn built_in(py: Python<'_>) -> PyResult<ProcedureRegistry> {
     let mut all = samyama_session::procedures::native();
     let host = py.import("samyama._engine.procedures.host")?;
@@ -42,7 +43,7 @@ pub fn built_in(py: Python<'_>) -> PyResult<ProcedureRegistry> {
     ProcedureRegistry::new(all).map_err(invalid)
 }
 
-/// Returns the procedures of a user. `definitions` is a `samyama._engine.procedures.defined.Definitions`.
+/// Returns the user-defined procedures. `definitions` is a `samyama._engine.procedures.defined.Definitions`.
 pub fn defined(definitions: &Bound<'_, PyAny>) -> PyResult<Vec<Arc<dyn SessionProcedure>>> {
     let mut all = named_queries(&definitions.getattr("queries")?.extract::<Vec<u8>>()?)?;
     all.extend(hosted(&definitions.getattr("hosted")?, false)?);
@@ -90,14 +91,14 @@ struct PythonProcedure {
 struct PythonCall {
     call: Py<PyAny>,
     session: Arc<SessionState>,
-    /// The reply that lets the function go on. None after it has returned.
+    /// The reply that resumes the function. None once it has returned.
     reply: Option<HostReply>,
     footprint: Footprint,
     stream: Option<(CompiledText, Box<dyn RowCursor>)>,
-    /// The rows that the engine returns for the function, before that goes on.
+    /// Rows that the engine emits on the function's behalf before resuming it.
     emitted: Option<Box<dyn RowCursor>>,
     engine_arguments: Vec<(Arc<str>, Value)>,
-    /// The size of the rows of streams that are alive in Python.
+    /// The size of the streamed rows that Python still references.
     held_bytes: Arc<AtomicUsize>,
     _permit: Option<Box<dyn Any + Send + Sync>>,
 }
@@ -122,7 +123,7 @@ enum HostRequest {
     },
     Algorithm(AlgorithmRequest),
     Fail(String),
-    /// A failure with a status code of its own.
+    /// A failure with a specific status code.
     Refuse(ExecError),
 }
 
@@ -175,7 +176,8 @@ impl SessionProcedure for PythonProcedure {
         if !context.wait_limits().may_wait {
             return Err(ExecError::budget_spent());
         }
-        // The calls of users must not keep a command from running. It runs to its end, so the pool limits these.
+        // User calls must not starve administration commands. Commands run to completion, so the pool bounds
+        // their number.
         let is_command = self.declaration.is_internal && self.declaration.mode.may_write();
         let scheduler = context.caller().resources.scheduler.as_ref().filter(|_| !is_command);
         let _permit = scheduler.map(|one| one.reserve_call().ok_or_else(too_many_calls)).transpose()?;

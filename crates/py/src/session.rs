@@ -1,5 +1,5 @@
-//! The Python class for a session without a socket. Bolt clients get the same kind of session, but here the
-//! rows become Python objects.
+//! The Python class for an in-process session. It wraps the same session type that Bolt clients use, but
+//! converts rows to Python objects.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::signals::watched;
 /// The stack that the engine needs to walk the most deeply nested value on the caller's thread.
 const STACK_BYTES_MIN: usize = 96 << 10;
 
-/// One session. If several threads call it, one call waits for the other.
+/// A session. Concurrent calls are serialized.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct Session {
     node: Arc<ServerNode>,
@@ -32,8 +32,8 @@ pub struct Session {
 }
 
 impl Drop for Session {
-    /// A forked child does not have the engine's threads, and locks may be held there for ever. It therefore
-    /// leaves the session and the node as they are.
+    /// A forked child has no engine threads and may inherit locks that are never released, so it leaks the
+    /// session and the node.
     fn drop(&mut self) {
         if std::process::id() != self.process {
             std::mem::forget(self.session.get_mut().take());
@@ -132,7 +132,7 @@ impl Session {
         self.with(py, async move |session| session.begin(options).await.map(|_| ()))
     }
 
-    /// Compiles a statement. Returns the names of its columns and the number of its result.
+    /// Compiles a statement and returns its column names and result id.
     fn run(
         &self,
         py: Python<'_>,
@@ -148,8 +148,8 @@ impl Session {
         Ok((reply.fields.iter().map(|field| field.to_string()).collect(), reply.qid.unwrap_or(-1)))
     }
 
-    /// Returns the next rows of a result, at most `n` (all if None). Also returns the summary if these were
-    /// the last rows. With `into`, the rows go there and are not returned.
+    /// Returns up to `n` rows (all if None), plus the summary once the result is exhausted. If `into` is
+    /// given, it receives the rows instead.
     fn pull<'py>(
         &self,
         py: Python<'py>,
@@ -191,17 +191,15 @@ impl Session {
         self.with(py, async |session| session.rollback().await)
     }
 
-    /// Tells the call that runs on another thread to end soon, and does not wait for it. All calls fail until
-    /// `reset` is called.
+    /// Interrupts the call running on another thread without waiting for it. All calls fail until `reset`.
     fn interrupt(&self) -> PyResult<()> {
         self.check_process()?;
         (self.interrupt)();
         Ok(())
     }
 
-    /// Stops producing a result, because nobody will read the rest of it. This never waits, because the
-    /// garbage collector calls it. If a call runs on another thread, the result is dropped by the next
-    /// statement instead.
+    /// Stops producing an abandoned result. Never blocks, because the garbage collector calls it. If another
+    /// thread is using the session, the next statement drops the result instead.
     fn abandon(&self, qid: i64) {
         if std::process::id() == self.process
             && let Some(mut session) = self.session.try_lock()

@@ -1,8 +1,7 @@
-//! Lets Ctrl-C end a call into Rust.
+//! Lets Ctrl-C interrupt a call into Rust.
 //!
-//! Python runs the handlers of signals on its main thread. While that thread waits in a call that has
-//! released the GIL, no handler can run. A waiting call therefore checks regularly whether a signal has
-//! arrived.
+//! Python runs signal handlers on the main thread, so none can run while that thread is blocked in Rust.
+//! Blocking calls therefore poll for signals.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -14,9 +13,8 @@ use tokio::runtime::Runtime;
 /// How often a waiting call lets Python's signal handlers run.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Runs `work` on this thread. If a signal's handler raises an exception, calls `interrupt` once, which tells
-/// `work` to end soon, and still waits for `work`. Returns the result of `work`, which is None if the node has stopped,
-/// and the exception if there was one.
+/// Runs `work` on this thread. If a signal handler raises, calls `interrupt` once and waits for `work` to
+/// finish. Returns the result (None if the node stopped) and the exception, if any.
 ///
 /// The handler runs outside of the node's runtime, because it may close the database or run a statement.
 pub fn watched<T>(

@@ -1,9 +1,8 @@
-//! The answers that the client of a transaction with a key was given. They are kept so that they can be given
-//! again (`docs/format/stored_results.md`).
+//! The results of a keyed transaction, stored so that they can be replayed on a retry
+//! (`docs/format/stored_results.md`).
 //!
-//! Rows refer to nodes and relationships by id, so what those looked like is kept as well. If a result is too
-//! large for the space that the transaction has left, only its counters are kept, and its rows cannot be
-//! given again.
+//! Rows refer to nodes and relationships by id, so those entities are stored too. If a result exceeds the
+//! transaction's remaining space, only its counters are stored and its rows cannot be replayed.
 
 use std::sync::Arc;
 
@@ -17,7 +16,7 @@ use crate::engine::WriteResult;
 use crate::entities::GraphEntities;
 use crate::limits::{ANSWERS_BYTES_MAX, ANSWERS_ROWS_BYTES_MAX};
 
-/// Values that are nested deeper than this are not kept, because the codec could not read them back.
+/// The maximum nesting depth that the codec can read back. Deeper values are not stored.
 const DEPTH_MAX: usize = samyama_graph::limits::VALUE_DEPTH_MAX - 2;
 
 /// Rows that take more memory than this are not even encoded. They would not fit, and the writer has no memory reserved for them.
@@ -37,7 +36,7 @@ pub struct StoredResult {
     pub recalled: StoredEntities,
 }
 
-/// Nodes and relationships as they were when the statement was answered.
+/// Nodes and relationships as they were when the statement completed.
 #[derive(Clone, Debug, Default)]
 pub struct StoredEntities {
     records: EntityRecords,
@@ -66,7 +65,7 @@ impl StoredEntities {
     }
 }
 
-/// Appends the answer of a statement to those of the earlier statements of its transaction.
+/// Appends a statement's result to the stored results of its transaction.
 pub fn record(digest: u128, scope: ReadScope, result: &WriteResult, answers: &mut Vec<u8>) {
     answers.put_borsh(&digest);
     let mut counters = result.counters;
@@ -107,15 +106,15 @@ fn record_rows(scope: ReadScope, result: &WriteResult, answers: &mut Vec<u8>) ->
     answers.len() <= ANSWERS_ROWS_BYTES_MAX
 }
 
-/// The largest answer without rows: the digest, twelve counters, and the mark that there are no rows.
+/// The maximum size of a result without rows: the digest, twelve counters and the no-rows marker.
 const BYTES_WITHOUT_ROWS_MAX: usize = 16 + 12 * 10 + 1;
 
-/// Returns true if there is room for the answer of one more statement.
+/// Returns whether another result fits.
 pub fn has_room(answers: &[u8]) -> bool {
     answers.len() + BYTES_WITHOUT_ROWS_MAX <= ANSWERS_BYTES_MAX
 }
 
-/// Reads everything that [`record`] has written. Returns None if it is damaged.
+/// Decodes the output of [`record`]. Returns None if it is corrupt.
 pub fn read(mut answers: &[u8]) -> Option<Vec<StoredResult>> {
     let mut all = Vec::new();
     while !answers.is_empty() {
@@ -139,8 +138,8 @@ fn take_answered(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
         0 => (None, EntityRecords::default()),
         1..=3 => {
             let (width, rows) = (bytes.take_u32()? as usize, bytes.take_u32()? as usize);
-            // Every value takes at least one byte, so a count that is larger than the number of bytes is
-            // damaged. It must not lead to an allocation.
+            // Every value takes at least one byte, so a larger count means corruption. Reject it before
+            // allocating.
             let Some(count) = width.checked_mul(rows).filter(|count| *count <= bytes.len()) else {
                 return malformed(format!("{rows} rows of {width} columns declared"));
             };

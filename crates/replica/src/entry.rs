@@ -1,9 +1,9 @@
 //! The payload of a proposal: an entry with the effects of one or many transactions (`docs/format/entry.md`).
 //!
-//! The writer appends each transaction to an [`EntryBuilder`] when it has run, so that effects are encoded only
-//! once. The same bytes go to the log, to the other members and to the state machine. An entry that is too
-//! large for one record of the log is proposed in numbered parts, and takes effect with the last part
-//! (`state_machine/mod.rs`). The parts may be cut at any byte; a [`BodyReader`] joins them.
+//! The writer appends each transaction to an [`EntryBuilder`] as it completes, so that effects are encoded
+//! only once. The same bytes go to the log, to the other members and to the state machine. An entry that is
+//! too large for one record of the log is proposed in numbered parts, and takes effect with the last part
+//! (`state_machine/mod.rs`). The parts may be split at any byte; a [`BodyReader`] reassembles them.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
@@ -24,8 +24,8 @@ const CRC_BYTES: usize = 4;
 const TRANSACTION_HEAD_BYTES: usize = 16;
 const HAS_KEYS: u8 = 1;
 
-/// Identifies one epoch of a writer. Together with a transaction number it identifies one transaction in the
-/// log, and never another one.
+/// Identifies a writer epoch. Together with a transaction number, it uniquely identifies a transaction in the
+/// log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct WriterEpoch {
     pub leader: Leadership,
@@ -33,13 +33,12 @@ pub struct WriterEpoch {
     pub opened_at: LogIndex,
 }
 
-/// The header of an entry, which all its parts repeat.
+/// The entry header, repeated in every part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct EntryHeader {
     pub epoch: WriterEpoch,
     /// The number of the entry's first transaction.
     pub first: u64,
-    /// The number of its transactions.
     pub count: u32,
     /// Whether any of its transactions has keys.
     pub has_keys: bool,
@@ -48,13 +47,11 @@ pub struct EntryHeader {
 }
 
 impl EntryHeader {
-    /// Returns the number of the entry's last transaction.
     pub fn last(&self) -> u64 {
         self.first + u64::from(self.count) - 1
     }
 }
 
-/// Why a payload cannot be read as an entry.
 #[derive(Debug, thiserror::Error)]
 pub enum EntryError {
     #[error("it is corrupt: {0}")]
@@ -106,7 +103,7 @@ pub(crate) fn encoding_bytes(effects: &[Effect]) -> usize {
     2 * effects.iter().map(of_effect).sum::<usize>()
 }
 
-/// An entry to which transactions are still appended.
+/// An entry under construction.
 #[derive(Debug)]
 pub struct EntryBuilder {
     header: EntryHeader,
@@ -187,7 +184,7 @@ impl EntryBuilder {
     }
 }
 
-/// Fills in the header, for which `bytes` has left room at its beginning, and appends the CRC.
+/// Fills in the header reserved at the start of `bytes` and appends the CRC.
 fn seal(mut bytes: Vec<u8>, entry: &EntryHeader, part: u32) -> Bytes {
     let body = (bytes.len() - HEADER_BYTES) as u32;
     let mut header = &mut bytes[..HEADER_BYTES];
@@ -240,7 +237,7 @@ impl Entry {
     }
 }
 
-/// What a [`BodyReader`] finds in a body.
+/// An item decoded by a [`BodyReader`].
 pub enum EntryPiece {
     /// One effect of the transaction with this number.
     Effect(u64, Effect),
@@ -248,24 +245,23 @@ pub enum EntryPiece {
     End(u64, Option<Keyed>),
 }
 
-/// Reads the transactions of a body that arrives in pieces, which may be cut at any byte.
+/// Incrementally decodes an entry body that may be split at any byte.
 pub struct BodyReader {
     /// The number of the transaction that is being read or comes next.
     next: u64,
-    /// The number of the body's last transaction.
     last: u64,
-    /// Whether to hand out only the ends of transactions, with their keys.
+    /// Whether to emit only transaction ends and their keys.
     skips_effects: bool,
-    /// The transaction of which the head has been read, but not all effects.
+    /// The transaction whose header has been read but whose effects are incomplete.
     open: Option<TransactionFrame>,
-    /// Bytes at the end of the last piece that are not a whole effect or head yet.
+    /// Trailing bytes that do not yet form a complete effect or header.
     rest: Vec<u8>,
     /// The length that `rest` must reach before an incomplete effect is decoded again. Trying after each part would take
     /// quadratic time.
     retry_bytes: usize,
 }
 
-/// A transaction that has been read in part.
+/// A partially read transaction.
 struct TransactionFrame {
     effects_left: usize,
     bytes_left: usize,
@@ -275,7 +271,7 @@ struct TransactionFrame {
 }
 
 impl BodyReader {
-    /// With `skips_effects` the reader hands out only [`EntryPiece::End`].
+    /// With `skips_effects` the reader emits only [`EntryPiece::End`].
     pub fn new(header: &EntryHeader, skips_effects: bool) -> Self {
         Self {
             next: header.first,
@@ -287,7 +283,7 @@ impl BodyReader {
         }
     }
 
-    /// Takes the next bytes of the body, and calls `each` with everything that they complete.
+    /// Consumes the next bytes of the body and calls `each` for every completed item.
     pub fn feed(&mut self, bytes: &[u8], each: &mut impl FnMut(EntryPiece)) -> Result<(), EntryError> {
         if self.rest.len() + bytes.len() < self.retry_bytes {
             self.rest.extend_from_slice(bytes);
@@ -317,7 +313,7 @@ impl BodyReader {
         Ok(())
     }
 
-    /// Reads one effect, head or end. Returns false if that needs more bytes, or if nothing is left to read.
+    /// Reads one effect, header or end marker. Returns false if more input is needed or the body is complete.
     fn step(&mut self, bytes: &mut &[u8], each: &mut impl FnMut(EntryPiece)) -> Result<bool, EntryError> {
         let Some(open) = &mut self.open else { return self.begin(bytes) };
         if open.bytes_left == 0 {
@@ -365,7 +361,7 @@ impl BodyReader {
         }
     }
 
-    /// Reads the head and the keys of the next transaction. Returns false like `step`.
+    /// Reads the header and the keys of the next transaction. Returns false like `step`.
     fn begin(&mut self, bytes: &mut &[u8]) -> Result<bool, EntryError> {
         if self.next > self.last {
             return Ok(false);
@@ -398,7 +394,7 @@ fn transaction_head(mut head: &[u8]) -> Result<[usize; 4], FormatError> {
 pub struct EntryRecords {
     pub bytes: Vec<u8>,
     pub last: Position,
-    /// The last of them that has no changes for the feed.
+    /// The last transaction whose changes were not captured for the feed.
     pub last_uncaptured: Option<u64>,
 }
 

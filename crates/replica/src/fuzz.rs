@@ -1,5 +1,5 @@
-//! The parsers of this crate, for the fuzzer in `tools/fuzz`. Each function may refuse its input, but must not
-//! panic.
+//! The parsers of this crate, for the fuzzer in `tools/fuzz`. Each function may reject its input, but must
+//! not panic.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
-//! What the writer, the read indexes and everybody who waits for a view take from their surroundings: time,
-//! tasks, threads and random numbers.
+//! The runtime abstraction for the writer, read indexes and view waiters: time, tasks, threads and
+//! randomness.
 //!
-//! [`Tokio`] is the host in production. `crates/sim` has its own host, with virtual time, on which the same
-//! seed always gives the same run. So nothing below the sessions may use tokio or the system's clock directly
+//! [`Tokio`] is the production host. `crates/sim` provides a deterministic one with virtual time, so code
+//! below the session layer must not use tokio or the system clock directly
 //! (`docs/architecture/simulation.md`).
 
 use std::cell::Cell;
@@ -20,7 +20,7 @@ use crate::limits::WRITER_BUDGET;
 
 pub type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// The surroundings of the writer.
+/// The writer's runtime environment.
 pub trait Host: Send + Sync + 'static {
     fn now(&self) -> Instant;
     /// Returns the time that statements see, in nanoseconds since the epoch, UTC.
@@ -29,17 +29,17 @@ pub trait Host: Send + Sync + 'static {
     fn random(&self) -> u64;
     fn sleep_until(&self, at: Instant) -> Boxed<()>;
     fn spawn(&self, task: Boxed<()>);
-    /// Lets the other tasks that are ready run first.
+    /// Yields to other ready tasks.
     fn give_way(&self) -> Boxed<()>;
-    /// Runs something long on a thread of the pool.
+    /// Runs blocking work on a pool thread.
     fn on_pool(&self, work: Box<dyn FnOnce() + Send>);
-    /// Runs something long at a low priority. Any thread may call it, and shutdown does not wait for it.
+    /// Runs blocking work at a low priority. Any thread may call it, and shutdown does not wait for it.
     fn in_background(&self, work: Box<dyn FnOnce() + Send>);
     /// Delays the end of background work that is about to be repeated.
     fn pause(&self, time: Duration);
-    /// Runs something long on this thread, after its other tasks were moved away.
+    /// Runs blocking work on this thread after migrating its other tasks.
     fn in_place(&self, work: &mut dyn FnMut());
-    /// Returns the time until which a statement that begins now may run on the writer.
+    /// Returns the deadline for a statement starting now on the writer.
     fn budget(&self) -> Instant;
 }
 
@@ -47,12 +47,13 @@ thread_local! {
     static KEEPS_TASKS: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Makes [`Host::in_place`] block this thread with its tasks from now on, so that its runtime never gains a thread.
+/// Makes [`Host::in_place`] block this thread without migrating its tasks, so that its runtime never gains a
+/// thread.
 pub fn keep_tasks_on_this_thread() {
     KEEPS_TASKS.set(true);
 }
 
-/// The host in production.
+/// The production host.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Tokio;
 
@@ -111,13 +112,14 @@ impl Host for Tokio {
     }
 }
 
-/// Puts this thread behind statements and heartbeats. On other systems than Linux, that would affect the whole process.
+/// Lowers this thread's priority below statements and heartbeats. Linux only: elsewhere it would affect the
+/// whole process.
 fn lower_priority() {
     #[cfg(target_os = "linux")]
     {
         const BACKGROUND_NICENESS: i32 = 5;
         use rustix::process::{getpid, getpriority_process, setpriority_process};
-        // Relative to the main thread, because a thread inherits the priority of the one that has started it.
+        // Relative to the main thread, because threads inherit their parent's priority.
         let lowered = getpriority_process(Some(getpid()))
             .and_then(|normal| setpriority_process(None, normal + BACKGROUND_NICENESS));
         if let Err(error) = lowered {

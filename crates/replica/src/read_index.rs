@@ -1,7 +1,7 @@
-//! Asks for read indexes, with one question to the log for all reads that wait at the same time.
+//! Batches concurrent reads into shared read index requests.
 //!
-//! A read may share a question only if the question is sent after the read has arrived. So reads are
-//! collected until the next question is sent. At most `ROUNDS_MAX` questions are under way at a time.
+//! A read may only share a request sent after the read arrived, so reads accumulate until the next request.
+//! At most `ROUNDS_MAX` requests are in flight.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,17 +13,16 @@ use crate::host::{Boxed, Host, within};
 use crate::limits::READ_RETRY_PAUSE;
 
 type ReadReply = oneshot::Sender<Result<LogIndex, ReadError>>;
-/// The largest number of questions under way.
+/// The maximum number of requests in flight.
 const ROUNDS_MAX: usize = 2;
 
-/// Gives read indexes to the reads of one database.
 pub struct ReadIndexBatcher {
     arrivals: mpsc::UnboundedSender<(Duration, ReadReply)>,
     host: Arc<dyn Host>,
 }
 
 impl ReadIndexBatcher {
-    /// `ask` asks the log for a read index. It must not use an answer that is older than the call.
+    /// `ask` requests a read index from the log. It must not reuse a response from before the call.
     pub fn start(
         host: Arc<dyn Host>,
         ask: impl Fn(Duration) -> Boxed<Result<LogIndex, ReadError>> + Send + 'static,
@@ -45,13 +44,13 @@ impl ReadIndexBatcher {
                 }
                 is_busy = round.len() > 1;
                 let timeout = round.iter().map(|(timeout, _)| *timeout).max().unwrap_or_default();
-                // The question is asked only now, when all reads of this round have arrived.
+                // Send the request only after all reads in this round have arrived.
                 let question = ask(timeout);
                 tasks.spawn(Box::pin(async move {
                     let answer = question.await;
                     drop(permit);
                     for (_, reply) in round {
-                        // A reader that has gone away needs no answer.
+                        // The reader may have been cancelled.
                         drop(reply.send(answer.clone()));
                     }
                 }));
@@ -60,9 +59,8 @@ impl ReadIndexBatcher {
         Self { arrivals, host }
     }
 
-    /// Returns a read index: a log index that is at or after every write acknowledged before this call, and
-    /// that this node has applied. While no leader is known it asks again until `timeout`, because an
-    /// election is much faster than a client that is refused and has to try again.
+    /// Returns a locally applied log index that covers every write acknowledged before this call. While there
+    /// is no leader it retries until `timeout`, because an election is much faster than a client retry.
     pub async fn read_index(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
         let deadline = self.host.now() + timeout;
         loop {

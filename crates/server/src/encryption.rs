@@ -1,7 +1,7 @@
-//! TLS for the connections of clients, over Bolt and over HTTP, and the certificates for those between the nodes.
+//! TLS for Bolt and HTTP clients, and certificates for peer connections.
 //!
-//! The first byte that a client sends tells whether it begins TLS. So one port can serve clients with and
-//! without TLS, and a client that calls the wrong way is told so.
+//! TLS is detected from the client's first byte, so one port can serve both TLS and plaintext clients and
+//! report a mismatch clearly.
 
 use std::io;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use tokio_rustls::{TlsAcceptor, TlsStream, rustls};
 
 use crate::limits::{CERTIFICATE_DAYS_LEFT_MIN, CERTIFICATE_POLL_INTERVAL};
 
-/// The first byte of a client that begins TLS.
+/// The first byte of a TLS handshake.
 const TLS: u8 = 0x16;
 
 /// How a node encrypts its connections.
@@ -35,25 +35,24 @@ pub struct Encryption {
 pub enum AcceptedStream {
     Plain(TcpStream),
     Encrypted(Box<TlsStream<TlsSocket>>),
-    /// The client begins TLS, and this node has none.
+    /// The client requested TLS, but it is disabled.
     NoTls(TcpStream),
-    /// The client does not begin TLS, and this node requires it.
+    /// The client used plaintext, but TLS is required.
     TlsMissing(TcpStream),
 }
 
-/// Why a client is not served.
 #[derive(Debug, thiserror::Error)]
 pub enum Unopened {
-    /// The client has gone away or says nothing, which is normal.
+    /// The client disconnected or sent nothing, which is routine.
     #[error(transparent)]
     Gone(#[from] io::Error),
-    /// Client and node do not agree about TLS. Somebody has to change something.
+    /// The client and server TLS configurations are incompatible.
     #[error("{0}")]
     Refused(String),
 }
 
 impl Encryption {
-    /// Loads the certificate, if something is encrypted.
+    /// Loads the certificate if TLS is enabled.
     ///
     /// # Errors
     /// If a file cannot be used.
@@ -71,8 +70,8 @@ impl Encryption {
         Ok(Self { certificates: Some(Arc::new(certificates)), clients, between_nodes })
     }
 
-    /// Returns what consensus needs to use TLS with other nodes, whose handshakes then run on this runtime. Returns None
-    /// if these connections are not encrypted.
+    /// Returns the peer TLS configuration, or None if peer TLS is disabled. Handshakes run on the current
+    /// runtime.
     pub fn between_nodes(&self, config: &Tls, runtime: &Handle) -> Option<PeerTls> {
         let configurations = self.between_nodes.as_ref()?.subscribe();
         Some(PeerTls::new(config.peers == TlsUse::Optional, configurations, runtime.clone()))
@@ -83,7 +82,7 @@ impl Encryption {
         self.clients != TlsUse::Required
     }
 
-    /// Returns in how many seconds the certificate expires. Returns None if there is no certificate.
+    /// Returns the seconds until the certificate expires, if there is one.
     pub fn expires_in_s(&self) -> Option<i64> {
         self.certificates.as_ref().map(|certificates| certificates.expires_in_s())
     }
@@ -98,10 +97,10 @@ impl Encryption {
         self.clients == TlsUse::Off
     }
 
-    /// Waits for a client's first byte, and does the TLS handshake if the client begins one.
+    /// Waits for the client's first byte and performs the TLS handshake if requested.
     ///
     /// # Errors
-    /// If the client goes away, is too slow, or does not accept this node's certificate.
+    /// The client disconnects, times out or rejects the server certificate.
     pub async fn open(&self, stream: TcpStream, limit: Duration) -> Result<AcceptedStream, Unopened> {
         let opening = async {
             let mut first = [0];
@@ -132,14 +131,14 @@ impl Encryption {
         })
     }
 
-    /// Loads the certificate again whenever its files change. Returns at once if there is no certificate.
+    /// Reloads the certificate whenever its files change. Returns immediately if there is none.
     pub async fn follow(self: Arc<Self>) {
         let Some(certificates) = &self.certificates else { return };
         say_when_it_expires(certificates);
         loop {
             tokio::time::sleep(CERTIFICATE_POLL_INTERVAL).await;
             let looking = Arc::clone(certificates);
-            // The files may be on a disk that hangs.
+            // File I/O may hang.
             match tokio::task::spawn_blocking(move || looking.look()).await {
                 Ok(Some(Ok(()))) => {
                     if let (Some(sender), Some(new)) = (&self.between_nodes, certificates.between_nodes()) {
@@ -167,8 +166,8 @@ fn say_when_it_expires(certificates: &Certificates) {
     }
 }
 
-/// Ends a connection with a last answer. First reads what the client has sent: closing a socket with unread
-/// bytes could discard the answer.
+/// Sends a final response and closes the connection. Drains the input first, because closing a socket with
+/// unread data can discard the response.
 pub async fn end_with(mut stream: TcpStream, answer: &[u8]) -> io::Result<()> {
     let mut unread = [0; 4096];
     let _read = stream.read(&mut unread).await?;

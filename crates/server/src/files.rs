@@ -1,14 +1,12 @@
-//! The number of files and sockets that the process may have open. Clients must not use up what the log
-//! needs.
+//! The file descriptor budget. Clients must not exhaust the descriptors that the log needs.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use samyama_config::Config;
 
-/// Files and sockets that are kept for the log, snapshots, other members, HTTP and LOAD CSV.
+/// Descriptors reserved for the log, snapshots, other members, HTTP and LOAD CSV.
 const RESERVED: u64 = 256;
 
-/// Raises the limit of open files to the highest that the system allows this process. Returns the limit that
-/// holds now.
+/// Raises the open file limit as far as allowed and returns the effective limit.
 pub fn raise_limit() -> u64 {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let unlimited = |limit: Option<u64>| limit.unwrap_or(u64::MAX);
@@ -21,8 +19,8 @@ pub fn raise_limit() -> u64 {
     unlimited(current)
 }
 
-/// Returns how many Bolt connections may be open, so that the reserve stays. A member of a cluster may need a
-/// second socket for each client, to forward its writes to the leader.
+/// Returns the Bolt connection limit that leaves the reserve intact. A cluster member may need a second
+/// socket per client for forwarding.
 pub fn connections_max(config: &Config, files_max: u64) -> usize {
     let sockets = if config.is_alone() { 1 } else { 2 };
     // With a very low limit, there are few connections, but the node still works.

@@ -1,7 +1,7 @@
-//! Creates the first user, because nobody could log on without one.
+//! Creates the initial user.
 //!
-//! The node that leads `system` does it, with a command that changes nothing if there is a user already. So the
-//! user is created once, also if several nodes start together.
+//! The leader of `system` runs a command that is a no-op if any user exists, so the user is created once even
+//! if several nodes start concurrently.
 
 use std::io;
 use std::sync::Arc;
@@ -18,20 +18,19 @@ use samyama_session::node::NodeContext;
 
 /// The name that Neo4j gives its first user.
 const NAME: &str = "neo4j";
-/// The environment variable with the first password.
+/// The environment variable with the initial password.
 const VARIABLE: &str = "SAMYAMA_INITIAL_PASSWORD";
 const DRAWN_BYTES: usize = 15;
-/// The interval at which a node looks whether it has to create the user.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 struct FirstPassword {
     hash: Arc<str>,
-    /// The password, if it was drawn and has to be printed. Others may read it there later, so the user has to change it.
+    /// The generated password to print, if any. Others may see the output, so the user must change it.
     drawn: Option<Arc<str>>,
 }
 
-/// Creates the first user as soon as this node leads. Returns when there is a user. `file` contains the password;
-/// if it is empty, the password comes from the environment, or is drawn and printed.
+/// Creates the initial user once this node is the leader, and returns when a user exists. The password comes
+/// from `file` if set, then from the environment, and is otherwise generated and printed.
 pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
     let (mut prepared, mut last_error) = (None, String::new());
     let mut changes = node_context.shared_catalog().changes();
@@ -57,14 +56,14 @@ pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
         }
         drop(tokio::time::timeout(POLL_INTERVAL, changes.changed()).await);
     }
-    // Another node may have created the user. Then its password holds.
+    // Another node may have created the user with a different password.
     let stored = node_context.catalog().users.get(NAME).and_then(|user| user.password.clone());
     let Some(FirstPassword { drawn, .. }) = prepared.filter(|own| Some(&own.hash) == stored.as_ref()) else {
         return;
     };
     match drawn {
         None => tracing::info!("user `{NAME}` was created with the given password"),
-        // It must be seen whatever the log's level is, and it is written nowhere else.
+        // Print regardless of the log level, because the password is not recorded anywhere else.
         Some(password) => write_stderr(
             format!(
                 "Samyama has created the user `{NAME}` with the password {password}\nIt will not be shown \
@@ -85,7 +84,7 @@ async fn prepare(node_context: &NodeContext, file: &str) -> io::Result<FirstPass
     Ok(FirstPassword { hash, drawn: is_drawn.then_some(password) })
 }
 
-/// Returns the password that the operator has chosen, if any.
+/// Returns the operator-supplied password, if any.
 fn given_password(file: &str, variable: Option<String>) -> io::Result<Option<String>> {
     let (text, origin) = if file.is_empty() {
         let Some(text) = variable else { return Ok(None) };

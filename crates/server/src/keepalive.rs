@@ -1,12 +1,12 @@
-//! TCP keepalive for the connections of clients.
+//! TCP keepalive for client connections.
 
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 
 use crate::limits::{KEEPALIVE_AFTER, KEEPALIVE_INTERVAL};
 
-/// Lets the system ask whether the other machine still exists when nothing comes from it. A machine that
-/// loses its power closes no connection, and everything that its client has open would stay open for ever.
+/// Enables keepalive probes. A machine that loses power does not close its connections, so its sessions would
+/// otherwise stay open forever.
 pub fn notice_lost_peers(stream: &TcpStream) {
     let asking = TcpKeepalive::new().with_time(KEEPALIVE_AFTER).with_interval(KEEPALIVE_INTERVAL);
     if let Err(error) = SockRef::from(stream).set_tcp_keepalive(&asking) {

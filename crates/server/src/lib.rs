@@ -1,10 +1,11 @@
-//! One node of a cluster: its threads and its listeners, from start to stop.
+//! A cluster node: its threads, listeners and lifecycle.
 //!
-//! `node` starts and stops everything. `listen` accepts Bolt connections, inside TLS if `encryption` says so, and gives each a
-//! session of `samyama-session`, whose `statements` are counted and timed. `http` serves metrics, health, the console and the
-//! requests of operators. `replicas` opens and closes databases.
+//! `node` starts and stops everything. `listen` accepts Bolt connections, with TLS from `encryption`, and
+//! gives each a session of `samyama-session`, whose `statements` are counted and timed. `http` serves
+//! metrics, health, the console and administration requests. `replicas` opens and closes databases.
 //!
-//! This crate is not a program. `crates/py` starts a [`Node`] for the command `samyama server` and for the embedded API.
+//! This crate has no binary. `crates/py` starts a [`Node`] for the command `samyama server` and for the
+//! embedded API.
 
 mod encryption;
 mod files;

@@ -1,4 +1,4 @@
-//! Accepts Bolt connections: from clients, and from members that forward for their clients.
+//! Accepts Bolt connections from clients and forwarding members.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -25,14 +25,14 @@ use crate::keepalive::notice_lost_peers;
 use crate::statements::{ConnectionBackend, MeteredBackend};
 use crate::web_pages::WebPages;
 
-/// What every Bolt connection needs.
+/// State shared by all Bolt connections.
 pub struct BoltListener {
     backend: Arc<MeteredBackend>,
     connections: Arc<Connections>,
     bolt: Arc<ServerConfig>,
     encryption: Arc<Encryption>,
     node_context: Arc<NodeContext>,
-    /// Limits how often connections that end with an error are logged.
+    /// Rate-limits the logging of connection errors.
     endings: LogThrottle,
 }
 
@@ -70,7 +70,7 @@ impl BoltListener {
         }
     }
 
-    /// Returns what queries over HTTP need. They share the sessions' backend and the limit on connections with Bolt.
+    /// Returns the state for HTTP queries, which share the session backend and connection limit with Bolt.
     pub fn for_http(&self) -> Queries {
         Queries::new(
             Arc::clone(&self.backend),
@@ -79,14 +79,13 @@ impl BoltListener {
         )
     }
 
-    /// Serves a connection in a task of its own. `forwarded_by` is the member that has opened it for one of
-    /// its clients.
+    /// Serves a connection in a separate task. `forwarded_by` is the member that opened it on behalf of a
+    /// client.
     async fn serve(self: &Arc<Self>, stream: PeerStream, forwarded_by: Option<u64>) {
         notice_lost_peers(stream.socket());
         samyama_base::polling::watch(stream.socket());
         let bolt_listener = Arc::clone(self);
-        // At log level debug, each line about the connection names it by this span. At other levels the span
-        // is off and costs nothing.
+        // This span identifies the connection in debug logs. It is disabled and free at other levels.
         let address = stream.socket().peer_addr().ok();
         let peer = address.map(|peer| peer.to_string()).unwrap_or_default();
         let span = tracing::debug_span!("connection", peer, forwarded_by);
@@ -101,8 +100,7 @@ impl BoltListener {
                 failpoints::pass(Failpoint::Connection);
                 bolt_listener.speak(stream, forwarded_by, Arc::clone(&connection)).await
             });
-            // A panic can be contained here: everything that a connection holds is its own and is released
-            // when it is dropped, as if its client had gone away.
+            // Unwind-safe: a connection owns all its state and releases it on drop, as on a disconnect.
             match panics::contained_future(serving).await {
                 Err(id) => {
                     tracing::warn!(client = peer, "a connection was closed after an internal error; see {id}")
@@ -112,7 +110,7 @@ impl BoltListener {
                     throttle.note(address);
                     tracing::debug!("a client disconnected before login");
                 }
-                // It is normal that clients break off connections.
+                // Abrupt disconnects are routine.
                 Ok(Err(ConnectionError::Io(error))) => tracing::debug!(%error, "connection lost"),
                 Ok(Err(error)) => {
                     throttle.note(address);
@@ -132,8 +130,8 @@ impl BoltListener {
         owner.slot.pace_listener().await;
     }
 
-    /// Speaks Bolt with a client, inside TLS if the client begins it. Members have done that already if they have to:
-    /// they forward over connections that were opened on the peer port.
+    /// Serves Bolt, over TLS if the client requests it. Forwarded connections come from the peer port, which
+    /// has already negotiated any TLS.
     async fn speak(
         &self,
         stream: PeerStream,
@@ -156,7 +154,7 @@ impl BoltListener {
             }
         };
         match opened {
-            // A client that begins TLS without need is turned away by the handshake of Bolt.
+            // The Bolt handshake rejects an unexpected TLS client.
             AcceptedStream::Plain(stream) | AcceptedStream::NoTls(stream) => {
                 serve_connection(stream, backend, bolt, forwarded_by).await
             }
@@ -165,7 +163,7 @@ impl BoltListener {
                 serve_stream(stream, peer, backend, bolt, forwarded_by).await
             }
             AcceptedStream::TlsMissing(stream) => {
-                // The connection ends before the client can send a password.
+                // Close before the client can send a password.
                 end_with(stream, &[]).await?;
                 Err(ConnectionError::NotBolt(
                     "a client connected without TLS, which this node requires; use bolt+s:// or neo4j+s://",
@@ -188,20 +186,20 @@ pub async fn clients(listener: TcpListener, bolt_listener: Arc<BoltListener>) {
             continue;
         }
         bolt_listener.node_context.connections.accepted.fetch_add(1, Ordering::Relaxed);
-        // Small answers must not wait until there is more to send.
+        // Disable Nagle's algorithm so that small responses are not delayed.
         drop(stream.set_nodelay(true));
         bolt_listener.serve(MaybeTls::Plain(stream), None).await;
     }
 }
 
-/// Serves members that forward for their clients.
+/// Serves connections from forwarding members.
 pub async fn members(
     mut streams: mpsc::UnboundedReceiver<(u64, PeerStream)>,
     bolt_listener: Arc<BoltListener>,
 ) {
     while let Some((from, stream)) = streams.recv().await {
         bolt_listener.node_context.connections.forwarded_in.fetch_add(1, Ordering::Relaxed);
-        // The stream was accepted by the runtime of consensus.
+        // The stream was accepted by the Raft runtime.
         match stream.move_here() {
             Ok(stream) => bolt_listener.serve(stream, Some(from)).await,
             Err(error) => tracing::warn!(from, %error, "could not accept a forwarded connection"),

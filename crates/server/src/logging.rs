@@ -1,4 +1,4 @@
-//! Sets up the node's log, and the report after a fatal signal.
+//! Sets up logging and crash reports.
 
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
@@ -15,8 +15,8 @@ pub fn init(config: &Config) {
     if level == LevelFilter::OFF {
         return;
     }
-    // `crates/raft` itself logs what is important about consensus. The lines of openraft are only shown at
-    // level debug or trace, because an orderly stop causes errors among them.
+    // `crates/raft` logs the important consensus events. Show openraft's messages only at debug or trace
+    // level, because it logs errors during a clean shutdown.
     let openraft = if level >= LevelFilter::DEBUG { LevelFilter::ERROR } else { LevelFilter::OFF };
     let chosen = tracing_subscriber::registry()
         .with(Targets::new().with_default(level).with_target("openraft", openraft));
@@ -24,7 +24,7 @@ pub fn init(config: &Config) {
         .with_writer(|| QueuedStderr)
         .with_target(false)
         .with_ansi(io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none());
-    // If the embedding program has set a subscriber already, that one stays.
+    // Keep the host application's subscriber, if it has one.
     let _already_set = if config.log.format == "json" {
         chosen.with(lines.json()).try_init()
     } else {

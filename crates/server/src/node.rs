@@ -1,8 +1,8 @@
-//! A whole node: its threads, runtimes and listeners, from start to stop.
+//! Starts and stops a node's threads, runtimes and listeners.
 //!
 //! The threads are:
-//! - `samyama-raft` runs consensus, and nothing else, on a runtime of its own.
-//! - `samyama-log` writes the log to the disk. While the node is alone, `samyama-raft` does that itself.
+//! - `samyama-raft` runs consensus on a dedicated runtime.
+//! - `samyama-log` writes the log to the disk. In a single-node cluster, `samyama-raft` does that itself.
 //! - The `samyama-serve` threads run Bolt, HTTP, forwarding, and the writer. The writer is a task on their runtime,
 //!   so that a write which has arrived there can run without waking another thread. Long statements run on
 //!   the pool of the same runtime.
@@ -71,7 +71,7 @@ pub struct Node {
     stopping: Mutex<()>,
 }
 
-/// The addresses on which a node listens. None where the configuration tells it not to listen.
+/// The listen addresses. None for a disabled listener.
 #[derive(Clone, Copy, Debug)]
 pub struct Addresses {
     pub bolt: Option<SocketAddr>,
@@ -81,12 +81,11 @@ pub struct Addresses {
 /// The thread on which consensus runs.
 struct RaftThread {
     thread: JoinHandle<()>,
-    /// Ends the thread.
     stop: oneshot::Sender<()>,
 }
 
 struct NodeThreads {
-    /// None for a database in memory.
+    /// None for an in-memory database.
     raft: Option<RaftThread>,
     /// Stops before `serving`, whose timers its tasks use.
     /// None in an embedded database, which has no clients to isolate.
@@ -121,7 +120,7 @@ impl Node {
         reserve_standard_streams();
         let memory = MemoryManager::new(config.limits.memory_bytes_max);
         let is_server = !config.listen.bolt.is_empty();
-        // An embedded database leaves the settings of its process alone.
+        // An embedded database must not change process-wide settings.
         if is_server {
             memory.limit_huge_pages();
         }
@@ -141,7 +140,7 @@ impl Node {
         let machine = reconciler::machine(Arc::clone(&replica)).with_catalog(Arc::clone(&catalog));
         let inbound = Arc::new(Inbound::default());
         let mut http = None;
-        // HTTP is there while the log is read, which can take minutes: probes would end a node that is silent.
+        // Serve HTTP during log replay, which can take minutes, so that liveness probes do not kill the node.
         let SystemLog { consensus, process: raft, thread } =
             open_log(config, machine, &inbound, &http_state, serving.handle(), || {
                 http = serving.block_on(open_http(config, &http_state))?;
@@ -179,14 +178,14 @@ impl Node {
             Ok(started) => started,
             Err(error) => {
                 if let Some(thread) = thread {
-                    // This ends the thread. It can only fail if the thread has ended already.
+                    // Stop the thread. Sending only fails if it has already exited.
                     let _ = thread.stop.send(());
                 }
                 return Err(error);
             }
         };
         let addresses = Addresses { bolt, http };
-        // Without listeners the node is embedded in another program, which knows what it has opened.
+        // An embedded node has no listeners and does not log its startup.
         if let (Some(bolt), Some(http)) = (addresses.bolt, addresses.http) {
             tracing::info!(node = config.node.id, %bolt, peer, %http, "node started");
             let scheme = if http_state.encryption.is_off() { "http" } else { "https" };
@@ -205,12 +204,12 @@ impl Node {
         self.addresses
     }
 
-    /// Returns what the databases of this node share, and through it the databases.
+    /// Returns the node's shared state, including its databases.
     pub fn node_context(&self) -> &Arc<NodeContext> {
         &self.node_context
     }
 
-    /// Returns the backend for sessions without a socket.
+    /// Returns the backend for in-process sessions.
     pub fn backend(&self) -> &Arc<SessionFactory> {
         &self.backend
     }
@@ -237,13 +236,12 @@ impl Node {
         }
     }
 
-    /// Waits until the node ends, for at most `timeout`. Returns None if it still runs.
+    /// Waits up to `timeout` for the node to stop. Returns None if it is still running.
     pub fn wait(&self, timeout: Duration) -> Option<Result<(), Fatal>> {
         self.node_context.lifecycle.wait(timeout).inspect(|_| logging::flush(&self.node_context))
     }
 
-    /// Stops the node. With `drain`, open transactions may end first, for a limited time, and the leadership
-    /// is handed over.
+    /// Stops the node. With `drain`, first gives open transactions a grace period and transfers leadership.
     pub fn stop(&self, drain: bool) {
         let _stopping = self.stopping.lock();
         let Some(threads) = self.threads.lock().take() else { return };
@@ -255,7 +253,7 @@ impl Node {
             self.node_context.shutdown().await;
         });
         if let Some(raft) = threads.raft {
-            // The thread may have ended by itself.
+            // The thread may have already exited.
             let _ = raft.stop.send(());
             if raft.thread.join().is_err() {
                 tracing::error!("the raft thread panicked");
@@ -274,24 +272,24 @@ impl Node {
         self.node_context.lifecycle.end(Ok(()));
     }
 
-    /// Lets everything end that has begun, for a limited time, and hands over the leadership. Clients of this
-    /// node can begin nothing new. Other members go on forwarding to this node while it leads, and then run
-    /// their open transactions again on the next leader.
+    /// Gives in-progress work a grace period, then transfers leadership. Local clients cannot start new work.
+    /// Other members keep forwarding while this node is the leader, then replay their open transactions on
+    /// the next one.
     async fn drain(&self) {
         self.node_context.begin_to_stop();
         let deadline = Instant::now() + DRAIN_TIMEOUT;
         while self.node_context.registry.busy_clients() > 0 && Instant::now() < deadline {
             tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
         }
-        // The last answers may still be on their way to the sockets.
+        // The last responses may not have been flushed yet.
         tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
-        // Together, because there may be hundreds.
+        // Transfer concurrently, because there may be hundreds.
         let databases = self.node_context.databases();
         join_all(databases.iter().map(|database| hand_over(database))).await;
     }
 }
 
-/// Hands the leadership of a database to another member, if this node leads and there is one.
+/// Transfers leadership of a database, if this node is the leader and has a peer.
 async fn hand_over(database: &Database) {
     let (raft, database) = (&database.raft, &*database.name);
     let status = raft.status();
@@ -312,8 +310,7 @@ impl Drop for Node {
 
 type Started = (Arc<NodeContext>, Arc<SessionFactory>, Option<SocketAddr>);
 
-/// Opens the listener for HTTP, and serves how the node starts. Returns the address, or None if the node does
-/// not listen.
+/// Opens the HTTP listener and serves startup progress. Returns the address, or None if HTTP is disabled.
 async fn open_http(config: &Config, http_state: &Arc<HttpState>) -> io::Result<Option<SocketAddr>> {
     let Some(listener) = bind("listen.http", &config.listen.http).await? else { return Ok(None) };
     let address = listener.local_addr()?;
@@ -321,7 +318,7 @@ async fn open_http(config: &Config, http_state: &Arc<HttpState>) -> io::Result<O
     Ok(Some(address))
 }
 
-/// Opens the listener for Bolt, and starts what serves clients. Has to run on the serving runtime.
+/// Opens the Bolt listener and starts the client-facing tasks. Must run on the serving runtime.
 async fn serve(
     config: &Config,
     node_context: Arc<NodeContext>,
@@ -330,7 +327,7 @@ async fn serve(
     inbound: &Inbound,
     http_state: &HttpState,
 ) -> io::Result<Started> {
-    // A program that embeds the database keeps its own signal handlers and its own limit.
+    // An embedding application keeps its own signal handlers and file limit.
     let files_max = if config.listen.bolt.is_empty() {
         u64::MAX
     } else {
@@ -340,7 +337,7 @@ async fn serve(
     let memory = Arc::clone(&http_state.starting.memory);
     tokio::spawn(keep_measuring(Arc::downgrade(&memory)));
 
-    // Twice the time that opening a connection to a peer may take.
+    // Twice the peer connection timeout.
     let connect_timeout = Duration::from_millis(2 * config.raft.election_timeout_ms_max);
     let forwarder = Forwarder::new(raft, connect_timeout, config.limits.connections_max);
 
@@ -374,7 +371,7 @@ async fn serve(
     if let Some(tokens) = &node_context.security.tokens {
         tokio::spawn(Arc::clone(tokens).follow());
     }
-    // This node may come to lead one database while it still loads the next.
+    // This node may become leader of one database while still loading another.
     tokio::spawn(listen::members(inbound.open(), Arc::clone(&bolt_listener)));
     load_databases(&node_context, Arc::new(config.clone()), seed, &http_state.starting).await?;
     let bolt = bind("listen.bolt", &config.listen.bolt).await?;
@@ -402,7 +399,7 @@ async fn serve(
     Ok((node_context, backend, address))
 }
 
-/// Opens a listener. Returns None for an empty address, which means not to listen.
+/// Opens a listener, or returns None if the address is empty.
 async fn bind(setting: &str, address: &str) -> io::Result<Option<TcpListener>> {
     if address.is_empty() {
         return Ok(None);
@@ -416,7 +413,7 @@ async fn bind(setting: &str, address: &str) -> io::Result<Option<TcpListener>> {
 /// The log of `system`.
 struct SystemLog {
     consensus: Consensus,
-    /// What the logs of all databases share. None if nothing is kept on disk.
+    /// State shared by all Raft groups. None for an in-memory node.
     process: Option<RaftProcess>,
     thread: Option<RaftThread>,
 }
@@ -450,7 +447,7 @@ fn open_log(
     Ok(SystemLog { consensus: Consensus::Raft(member), process: Some(process), thread: Some(thread) })
 }
 
-/// The thread of consensus while it opens the log, and the channels on which it hands over what is ready.
+/// The Raft thread during startup, and the channels that deliver its results.
 struct OpeningLog {
     thread: RaftThread,
     process: Receiver<io::Result<RaftProcess>>,
@@ -491,7 +488,7 @@ fn begin_to_open(
     Ok(OpeningLog { thread: RaftThread { thread, stop }, process, member })
 }
 
-/// Waits until the log is read, and watches it meanwhile.
+/// Waits for log replay while monitoring its progress.
 fn wait_for_member(
     member: &Receiver<io::Result<Member<Tokio>>>,
     starting: &Starting,
@@ -510,7 +507,7 @@ fn raft_thread_ended() -> io::Error {
     io::Error::other("the raft thread exited during startup")
 }
 
-/// Adds the name of the data directory to an error of the operating system, which does not name it.
+/// Adds the data directory path to an OS error.
 fn about_directory(directory: &str, error: io::Error) -> io::Error {
     let text = error.to_string();
     if text.contains(directory) || text.starts_with("listen.") {
@@ -521,7 +518,7 @@ fn about_directory(directory: &str, error: io::Error) -> io::Error {
 
 /// Creates the serving runtime, with a thread for each core.
 fn serving_runtime(end_node: EndNode, config: &Config) -> io::Result<Runtime> {
-    // Each connection can have a long write. Those of one user must not take the threads of reads.
+    // Every connection can run a long write, and one user's writes must not starve reads of threads.
     let writes_max = config.limits.connections_max.min(usize::MAX / 2);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let mut builder = Builder::new_multi_thread();

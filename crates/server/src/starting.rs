@@ -1,8 +1,7 @@
-//! Watches a node while it reads what is on its disk, which can take minutes. HTTP shows how far it has come,
-//! and the log gets a line every few seconds.
+//! Monitors startup recovery, which can take minutes. Progress is reported over HTTP and logged every few
+//! seconds.
 //!
-//! If the graph does not fit into the memory of the machine, the start is given up with an explanation before
-//! the system kills the process without one.
+//! If the graph does not fit in memory, startup aborts with a clear error before the OOM killer intervenes.
 
 use std::io;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -15,25 +14,24 @@ use samyama_session::memory::meter::{self, MemoryLimit};
 use samyama_session::node::lifecycle::Lifecycle;
 
 const LINE_EVERY: Duration = Duration::from_secs(3);
-/// The start is given up when less than this share of the machine's or container's memory is left, in per
-/// cent.
+/// Startup aborts when less than this percentage of the machine's or container's memory is free.
 const LEFT_PERCENT: u64 = 10;
-/// But not while this much is left: a small graph fits into a busy machine.
+/// This much free memory always suffices, so that a small graph can load on a busy machine.
 const LEFT_BYTES_ENOUGH: u64 = 256 * MIB;
 /// Applying an entry of the log takes up to this many times its size: the entry, what it contains, and the graph.
 const MEMORY_PER_ENTRY_BYTE: u64 = 4;
 const MIB: u64 = 1 << 20;
 
-/// A start that goes on.
+/// A startup in progress.
 pub struct Starting {
     pub memory: Arc<MemoryManager>,
     pub node: Arc<Lifecycle>,
     /// None until the data directory is open.
     progress: OnceLock<Arc<StartProgress>>,
     began: Instant,
-    /// The number of lines that the log has got.
+    /// The number of progress messages logged.
     lines: AtomicU32,
-    /// Why the start was given up.
+    /// Why startup was aborted.
     refusal: Arc<OnceLock<String>>,
 }
 
@@ -49,7 +47,7 @@ impl Starting {
         }
     }
 
-    /// Begins to follow how the log and the snapshot are read. Ends the start if they do not fit into memory.
+    /// Starts monitoring snapshot and log loading, and aborts if memory runs out.
     pub fn follow(&self, progress: &Arc<StartProgress>) {
         let (refusal, memory) = (Arc::clone(&self.refusal), Arc::clone(&self.memory));
         let began_with_bytes = memory.figures().used_bytes;
@@ -70,28 +68,28 @@ impl Starting {
         self.progress.get().map_or(opens, |progress| progress.state())
     }
 
-    /// Returns how much of the present step is done, in per cent.
+    /// Returns the current step's progress as a percentage.
     pub fn percent(&self) -> u64 {
         percent(self.state())
     }
 
-    /// Describes what the node does and how far it has come, for people.
+    /// Returns a human-readable progress description.
     pub fn describe(&self) -> String {
         describe(self.state())
     }
 
-    /// Fails if the start was given up.
+    /// Fails if startup was aborted.
     pub fn check(&self) -> io::Result<()> {
         self.refusal.get().map_or(Ok(()), |why| Err(io::Error::new(io::ErrorKind::OutOfMemory, why.as_str())))
     }
 
-    /// Notes that everything was read. Fails if the start was given up.
+    /// Marks loading as complete. Fails if startup was aborted.
     pub fn end(&self) -> io::Result<()> {
         self.progress.get().inspect(|progress| progress.guard(None));
         self.check()
     }
 
-    /// Writes a line to the log if one is due.
+    /// Logs progress if a message is due.
     pub fn tell(&self) {
         if self.began.elapsed() >= LINE_EVERY * (self.lines.load(Ordering::Relaxed) + 1) {
             self.lines.fetch_add(1, Ordering::Relaxed);
@@ -100,7 +98,7 @@ impl Starting {
     }
 }
 
-/// Returns whether too little memory is left to read on.
+/// Returns whether too little memory is left to continue.
 fn is_tight(room: &MemoryLimit, state: StartState, next_bytes: u64) -> bool {
     let least = (room.bytes / 100 * LEFT_PERCENT).min(LEFT_BYTES_ENOUGH);
     let next = if state.step == StartStep::AppliesLog { next_bytes * MEMORY_PER_ENTRY_BYTE } else { 0 };
@@ -126,14 +124,14 @@ fn describe(state: StartState) -> String {
     }
 }
 
-/// Says that the graph does not fit, and how much memory it probably needs.
+/// Returns the out-of-memory message, with an estimate of the memory required.
 fn too_large(state: StartState, room: &MemoryLimit, used_bytes: u64, began_with_bytes: u64) -> String {
     let grown = used_bytes.saturating_sub(began_with_bytes);
     let needed = match state.step {
-        // Only while the snapshot is read does the memory grow in proportion to what is done.
+        // Memory grows in proportion to progress only while loading the snapshot.
         StartStep::ReadsSnapshot if state.done > 0 => {
             let whole = u128::from(grown) * u128::from(state.all) / u128::from(state.done);
-            // The node needs a fifth of the machine for other things than the graph.
+            // The node needs a fifth of the machine's memory beyond the graph.
             let bytes = (began_with_bytes + whole as u64) / 4 * 5;
             format!("about {} MiB", bytes / MIB)
         }

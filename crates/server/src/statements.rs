@@ -1,9 +1,8 @@
-//! Watches the statements of clients: counts and times them for `/metrics`, and logs the slow ones.
+//! Statement metrics and the slow query log.
 //!
-//! [`MeteredSession`] stands between a connection and its session, and knows nothing of what a session does. The
-//! time of a statement is what RUN and its PULLs take on this node, without the time in which a client reads
-//! slowly. The values of parameters are the user's data, so they are only logged if the configuration says
-//! so.
+//! [`MeteredSession`] is a transparent wrapper around a session. A statement's duration is the time its RUN
+//! and PULLs take on this node, excluding waits for a slow client. Parameter values are user data and are
+//! only logged if configured.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -33,14 +32,13 @@ use samyama_session::run::{ContainedSession, SessionFactory};
 use samyama_session::security::redaction::{of_admitted, of_refused, password_position};
 use samyama_session::shares::connections::ClientConnection;
 
-/// Counters over the statements of all clients of this node.
+/// Node-wide statement counters.
 #[derive(Default)]
 pub struct StatementMetrics {
     shards: [Shard; SHARDS],
 }
 
-/// The counters of one thread. A statement may end on another thread than the one on which it began, so only
-/// the sum over all threads has a meaning.
+/// Per-thread counters. A statement may start and finish on different threads, so only the sum is meaningful.
 #[derive(Default)]
 #[repr(align(128))]
 pub struct Shard {
@@ -48,8 +46,8 @@ pub struct Shard {
     pub write: AtomicU64,
     pub read_write: AtomicU64,
     pub schema: AtomicU64,
-    /// Failures, by what has to be done: the client changes the request (`client_errors`) or sends it again
-    /// (`transient_errors`), or the operator has to act (`database_errors`).
+    /// Failures by remedy: fix the request (`client_errors`), retry it (`transient_errors`), or involve the
+    /// operator (`database_errors`).
     pub client_errors: AtomicU64,
     pub transient_errors: AtomicU64,
     pub database_errors: AtomicU64,
@@ -76,7 +74,7 @@ impl StatementMetrics {
         self.shards.iter().fold(0, |sum, shard| sum.wrapping_add(of(shard).load(Ordering::Relaxed)))
     }
 
-    /// Returns the times of statements, in one histogram for each thread.
+    /// Returns the per-thread latency histograms.
     pub fn seconds(&self) -> impl Iterator<Item = &Histogram> {
         self.shards.iter().map(|shard| &shard.seconds)
     }
@@ -101,16 +99,16 @@ impl Shard {
     }
 }
 
-/// Which statements are logged, and how much of them.
+/// Slow query log settings.
 #[derive(Clone, Copy, Debug)]
 pub struct SlowLog {
-    /// Statements that take at least this long are logged. None means that no statement is.
+    /// Statements that take at least this long are logged. None disables the log.
     pub threshold: Option<Duration>,
     /// Whether the values of parameters are logged as well.
     pub parameters: bool,
 }
 
-/// The backend for clients with a socket.
+/// The backend for network clients.
 pub struct MeteredBackend {
     inner: Arc<SessionFactory>,
     metrics: Arc<StatementMetrics>,
@@ -164,9 +162,9 @@ struct TrackedStatement {
     plan: Option<PlanSource>,
     /// The settings of its transaction. None if it failed before they were known.
     settings: Option<Arc<TransactionSettings>>,
-    /// The time that RUN has taken.
+    /// The duration of RUN.
     compile: Duration,
-    /// The time that RUN and the PULLs so far have taken.
+    /// The total duration of RUN and all PULLs so far.
     spent: Duration,
     rows: u64,
 }
@@ -191,12 +189,12 @@ impl Drop for MeteredSession {
 }
 
 impl MeteredSession {
-    /// Returns the name of the user who has logged on.
+    /// Returns the authenticated user's name.
     pub fn user(&self) -> &str {
         self.session.user()
     }
 
-    /// Drops the statements that have not ended, and no longer counts them as running.
+    /// Drops unfinished statements and removes them from the running count.
     fn forget_all(&mut self) {
         if !self.statements.is_empty() {
             self.metrics.own().running.fetch_sub(self.statements.len() as u64, Ordering::Relaxed);
@@ -321,7 +319,7 @@ impl Session for MeteredSession {
                 if let Some(admitted) = self.session.admitted() {
                     statement.plan = Some(admitted.prepared.source);
                     statement.settings = Some(Arc::clone(&admitted.settings));
-                    // Unlike the client's own, these contain no passwords.
+                    // Unlike the originals, these have passwords redacted.
                     statement.query = Arc::clone(&admitted.query);
                     statement.parameters = Arc::clone(&admitted.parameters);
                 }
@@ -416,7 +414,7 @@ impl Session for MeteredSession {
     }
 }
 
-/// Counts the records on their way to a client, and the time that the client makes the session wait.
+/// Counts the records sent and the time spent waiting for the client.
 struct Counting<'a, R> {
     inner: &'a mut R,
     rows: u64,

@@ -1,8 +1,8 @@
-//! Decides which web pages may use this node.
+//! Origin checks for browser clients.
 //!
-//! A browser lets every page connect to everything that the browser can reach: a node on the user's own machine, or one
-//! inside a company's network. If nobody has to log on there, any site that the user visits could read and change the
-//! graph. Browsers therefore say from which site a page is (`Origin`) and by which name it calls the server (`Host`).
+//! Any web page can connect to whatever the browser can reach, including localhost and private networks.
+//! Without authentication, any site that the user visits could read and modify the graph. The node therefore
+//! checks the page's site (`Origin`) and the server name that it used (`Host`).
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use samyama_base::address::{host_of, ip_address, is_loopback};
 use samyama_bolt::PagePolicy;
 use samyama_session::node::NodeContext;
 
-/// The entry of `security.web_origins` that stands for all sites.
+/// The wildcard in `security.web_origins`.
 const ALL: &str = "*";
 
-/// The rule for Bolt over WebSocket.
+/// The origin policy for Bolt over WebSocket.
 pub struct WebPages {
     /// `security.web_origins`.
     allowed: Vec<String>,
@@ -29,8 +29,7 @@ impl WebPages {
     fn is_own(&self, origin: &str, host: &str) -> bool {
         let status = self.node_context.system().raft.status();
         let addresses = || status.members.iter().map(|member| &member.address).chain([&status.address]);
-        // Somebody can let a name of his own point to the address of this node. Pages under that name would
-        // otherwise be pages of the same host.
+        // With DNS rebinding, an attacker's pages would otherwise appear to come from the same host.
         let is_rebound =
             !addresses().any(|address| is_own_name(host, &address.http) || is_own_name(host, &address.bolt));
         let Some((_, site)) = origin.split_once("://").filter(|_| !is_rebound) else { return false };
@@ -51,11 +50,11 @@ impl PagePolicy for WebPages {
         if self.allowed.iter().any(is_allowed) || self.is_own(origin, host) {
             return None;
         }
-        // Without a password, a page gets nowhere, and browsers add none by themselves.
+        // A page can do nothing without a password, and browsers do not supply one automatically.
         if self.allowed.is_empty() && self.requires_logon() {
             return None;
         }
-        // The name comes from a stranger and may be long.
+        // The origin is untrusted and may be long.
         Some(format!("origin {origin:.200} is not allowed: add it to security.web_origins to allow it"))
     }
 }

@@ -1,7 +1,6 @@
-//! A node in memory that is asked over Bolt. The plans are written by hand, because the front end is written
-//! in Python.
+//! Bolt tests against an in-memory node. Plans are handwritten because the front end is in Python.
 
-#![allow(clippy::expect_used)] // A test that cannot set itself up has failed.
+#![allow(clippy::expect_used)] // A setup error should fail the test.
 
 mod common;
 
@@ -17,7 +16,7 @@ use samyama_server::Node;
 use samyama_session::compile::frontend::{CompileError, CompileRequest, Frontend};
 use serde_json::{Value as Json, json};
 
-/// Knows three queries.
+/// A front end that supports three queries.
 struct ByHand;
 
 impl Frontend for ByHand {
@@ -180,7 +179,8 @@ fn a_transaction_is_seen_when_it_is_committed_and_not_when_its_connection_goes()
     });
 }
 
-/// A server answers for a moment after it has failed. Drivers and forwarding members must then go to another node.
+/// A server keeps responding briefly after a fatal error. Drivers and forwarding members must then switch to
+/// another node.
 #[test]
 fn a_node_that_has_failed_tells_clients_to_try_again() {
     let node = start();

@@ -1,6 +1,6 @@
-//! A whole node in memory: it starts, reports its state, and stops.
+//! Lifecycle tests of an in-memory node: startup, status and shutdown.
 
-#![allow(clippy::expect_used)] // A test that cannot set itself up has failed.
+#![allow(clippy::expect_used)] // A setup error should fail the test.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -14,7 +14,7 @@ use samyama_session::compile::frontend::{CompileError, CompileRequest, Frontend}
 
 mod common;
 
-/// Compiles nothing, because these tests ask no queries.
+/// Compiles nothing, because these tests run no queries.
 struct NoFrontend;
 
 impl Frontend for NoFrontend {

@@ -1,4 +1,5 @@
-//! The commands that a node gives by itself while it leads `system`. Their procedures are in `python/samyama/_engine/admin/bootstrap.py`.
+//! Internal commands issued by the leader of `system`. Their procedures are in
+//! `python/samyama/_engine/admin/bootstrap.py`.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -15,12 +16,12 @@ use samyama_replica::writer::JobKind;
 use crate::node::NodeContext;
 use crate::node::resources::SessionState;
 
-/// How often the leader compares the members of the cluster with those of the placement.
+/// How often the leader checks the placement against the cluster membership.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Initialises a new cluster, and runs the placement policy whenever its members have changed, until the runtime ends. `seed` is
-/// the id of the seed with which the default database of a new cluster begins.
+/// Initializes a new cluster, then reruns the placement policy after every membership change. `seed`
+/// identifies the seed for a new cluster's default database.
 pub async fn keep_placement(node_context: Arc<NodeContext>, seed: Option<String>) {
     let (raft, warnings) = (&node_context.system().raft, LogThrottle::default());
 
@@ -49,8 +50,8 @@ pub async fn keep_placement(node_context: Arc<NodeContext>, seed: Option<String>
     }
 }
 
-/// Calls all members, and returns whether each has met all others. Until then nothing may be written, because a member whose disk
-/// is wiped could form a majority with one that has never met it (decision 0354).
+/// Returns whether every member has contacted every other. No writes are allowed until then, because a member
+/// with a wiped disk could form a majority with one that has never seen it (decision 0354).
 async fn have_all_met(node_context: &NodeContext) -> bool {
     let members = node_context.system().raft.status().members;
     let Some(replicas) = node_context.replicas() else { return members.len() == 1 };
@@ -62,7 +63,7 @@ async fn have_all_met(node_context: &NodeContext) -> bool {
 /// Runs an internal procedure as a transaction of `system`, on the writer of this node.
 ///
 /// # Errors
-/// Why it has failed, or may have failed.
+/// The command failed or its outcome is unknown.
 pub async fn run_command(
     node_context: &Arc<NodeContext>,
     procedure: &str,

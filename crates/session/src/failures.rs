@@ -1,7 +1,7 @@
-//! Makes the failures that clients see, with code, GQL status, message and diagnostic record.
+//! Constructors for client-facing failures, with code, GQL status, message and diagnostic record.
 //!
-//! One rule is more important than all others: a failure has a retryable code (`TransientError`) only if
-//! nothing was committed and nothing will be. After such a code, drivers run the whole transaction again.
+//! The key invariant: a failure has a retryable code (`TransientError`) only if nothing was or will be
+//! committed, because drivers then retry the whole transaction.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,20 +21,20 @@ pub use samyama_replica::writer::failures::{
     no_leader, of_refusal, panicked, read_only_database, timed_out, timed_out_waiting, unknown,
 };
 
-/// Adds a text to a diagnostic record, unless it is empty.
+/// Adds a string to a diagnostic record, unless it is empty.
 fn note(diagnostics: &mut Map, key: &str, text: &str) {
     if !text.is_empty() {
         diagnostics.insert(Arc::from(key), Value::from(text));
     }
 }
 
-/// Returns the failure for a statement that names an alias, on a node that is behind with the list of databases.
+/// The statement uses an alias, but this node's catalog is out of date.
 pub fn list_behind() -> Failure {
     let message = "Nothing was done: this node is behind, and does not know the current alias or home database. Use another node.";
     Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, message)
 }
 
-/// Returns the failure for a statement that belongs to another database than those before it in its transaction.
+/// The statement targets a different database from earlier statements in its transaction.
 pub fn another_database(open: &str, wanted: &str) -> Failure {
     let message = format!(
         "Accessing more than one database per transaction is not allowed. Attempted access to {wanted}, \
@@ -43,7 +43,7 @@ pub fn another_database(open: &str, wanted: &str) -> Failure {
     Failure::new(codes::ACCESS_MODE, gql::MULTIPLE_GRAPHS, message)
 }
 
-/// Returns the failure for a statement that uses an alias after its transaction has run an administration command.
+/// The statement uses an alias after an administration command in the same transaction.
 pub fn alias_after_command(alias: &str) -> Failure {
     let message = format!(
         "The alias `{alias}` cannot be used in a transaction that has run an administration command. Commit that first."
@@ -51,7 +51,7 @@ pub fn alias_after_command(alias: &str) -> Failure {
     Failure::new(codes::ACCESS_MODE, gql::MULTIPLE_GRAPHS, message)
 }
 
-/// Returns the failure for a statement that names several graphs, but is not on a composite database.
+/// The statement uses several graphs outside a composite database.
 pub fn several_graphs(name: &str, is_dynamic: bool) -> Failure {
     let (what, status) = if is_dynamic {
         ("Dynamic graph lookup not allowed here.", gql::GRAPH_FUNCTION_NEEDS_COMPOSITE)
@@ -64,7 +64,7 @@ pub fn several_graphs(name: &str, is_dynamic: bool) -> Failure {
     Failure::new(codes::SYNTAX_ERROR, status, message)
 }
 
-/// Returns the failure for a transaction on a composite database if one of its graphs has become another database.
+/// A constituent was retargeted during a composite transaction.
 pub fn graph_changed(name: &str) -> Failure {
     let message = format!(
         "Run the transaction again: `{name}` now refers to a different database; nothing was committed."
@@ -72,8 +72,7 @@ pub fn graph_changed(name: &str) -> Failure {
     Failure::new(codes::OUTDATED, gql::CONFLICT, message)
 }
 
-/// Returns the failure for a transaction on a composite database that has read other data in a graph than are there
-/// when it begins to write to that graph.
+/// Data that a composite transaction read from a graph changed before its first write to that graph.
 pub fn changed_since_read() -> Failure {
     Failure::new(
         codes::OUTDATED,
@@ -82,7 +81,7 @@ pub fn changed_since_read() -> Failure {
     )
 }
 
-/// Turns the failure of a statement that another statement runs into an error of that one.
+/// Converts a nested statement's failure into an error of the outer statement.
 pub fn as_error(failure: Failure) -> ExecError {
     let kind = match failure.code.as_str() {
         codes::TERMINATED => ErrorKind::Cancelled,
@@ -103,7 +102,7 @@ pub fn as_error(failure: Failure) -> ExecError {
     }
 }
 
-/// Returns a text that lives as long as the program. Only codes and names of errors are kept, of which there are few.
+/// Returns a `'static` copy of a string. Only used for error codes and names, which are few.
 pub fn interned(text: &str) -> &'static str {
     static KEPT: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut known = KEPT.lock();
@@ -115,7 +114,6 @@ pub fn interned(text: &str) -> &'static str {
     one
 }
 
-/// Returns the failure for a query that does not compile.
 pub fn of_compilation(error: &CompileError) -> Failure {
     let mut diagnostics = Map::new();
     note(&mut diagnostics, "_error_type", &error.error_type);
@@ -129,7 +127,6 @@ pub fn of_compilation(error: &CompileError) -> Failure {
     Failure { diagnostics, ..Failure::new(&*error.code, &*error.gql_status, error.message.to_string()) }
 }
 
-/// Returns the failure for a statement that has failed while it ran.
 pub fn of_execution(error: &ExecError, client_timeout: bool) -> Failure {
     let mut failure = match error.kind {
         ErrorKind::TimedOut => timed_out(client_timeout),
@@ -142,7 +139,7 @@ pub fn of_execution(error: &ExecError, client_timeout: bool) -> Failure {
     failure
 }
 
-/// Returns the failure for a write that has panicked and may have been committed.
+/// The write panicked and may have committed.
 pub fn panicked_in_commit(id: PanicId) -> Failure {
     let what = format!(
         "An internal error occurred, and the outcome of the transaction is unknown. Check before you run it again. \
@@ -151,7 +148,7 @@ pub fn panicked_in_commit(id: PanicId) -> Failure {
     Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, what)
 }
 
-/// Returns the failure for `CALL { } IN TRANSACTIONS` if the node that ran it is lost.
+/// The node running `CALL { } IN TRANSACTIONS` was lost.
 pub fn unknown_batches(node: u64, why: &str) -> Failure {
     Failure::new(
         codes::COMMIT_FAILED,
@@ -163,7 +160,7 @@ pub fn unknown_batches(node: u64, why: &str) -> Failure {
     )
 }
 
-/// Returns the failure for a write that was committed, if only a part of its rows has reached the client.
+/// The write committed, but only some of its rows reached the client.
 pub fn rows_lost(sent: u64) -> Failure {
     Failure::new(
         codes::COMMIT_FAILED,
@@ -175,7 +172,7 @@ pub fn rows_lost(sent: u64) -> Failure {
     )
 }
 
-/// Returns the failure for a forwarded write whose answer does not fit into the memory of this node.
+/// The result of a forwarded write does not fit in this node's memory.
 pub fn rows_too_large() -> Failure {
     Failure::new(
         codes::COMMIT_FAILED,
@@ -185,7 +182,8 @@ pub fn rows_too_large() -> Failure {
     )
 }
 
-/// Returns the failure for a committed write whose result cannot be delivered. `pipelined` statements behind it are in the writer.
+/// The write committed, but its result cannot be delivered. `pipelined` later statements were already
+/// submitted.
 pub fn after_commit(cause: &Failure, pipelined: usize) -> Failure {
     let mut message = String::from("The statement is committed: do not run it again.");
     if pipelined > 0 {
@@ -197,21 +195,21 @@ pub fn after_commit(cause: &Failure, pipelined: usize) -> Failure {
     Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, message).reporting_commit()
 }
 
-/// Returns the failure for a write that was committed before it was interrupted.
+/// The write committed before it was interrupted.
 pub fn terminated_after_commit() -> Failure {
     let message =
         "The statement was terminated while its rows were being sent. It is committed: do not run it again.";
     Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, message)
 }
 
-/// Returns the failure for a write that was interrupted after it was passed to the writer or to another member.
+/// The write was interrupted after being submitted or forwarded.
 pub fn terminated_in_flight() -> Failure {
     let message = "The statement was terminated while it ran on the leader, and its outcome is unknown. Check before you run it \
      again.";
     Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, message)
 }
 
-/// Returns the failure for a statement that was done before under the same key, if its rows are not kept.
+/// The statement already ran under this key, but its rows were not stored.
 pub fn rows_not_kept(index: LogIndex) -> Failure {
     Failure::new(
         codes::EXECUTION_FAILED,
@@ -225,7 +223,7 @@ pub fn rows_not_kept(index: LogIndex) -> Failure {
     .reporting_commit()
 }
 
-/// Returns the failure for an idempotency key that the client has used for another transaction before.
+/// The idempotency key was already used for a different transaction.
 pub fn key_misused(key: &str) -> Failure {
     Failure::new(
         codes::ARGUMENT_ERROR,
@@ -237,7 +235,7 @@ pub fn key_misused(key: &str) -> Failure {
     )
 }
 
-/// Returns the failure for an idempotency key on a query that is many transactions.
+/// An idempotency key was given for a query that runs several transactions.
 pub fn key_on_batches() -> Failure {
     invalid(
         "samyama.idempotency_key identifies one transaction, but CALL { } IN TRANSACTIONS runs many. Send each batch \
@@ -245,7 +243,7 @@ pub fn key_on_batches() -> Failure {
     )
 }
 
-/// Returns the answer to another member that nothing with its key has taken effect, and nothing will.
+/// Tells a forwarding member that its key did not and will not take effect.
 pub fn abandoned() -> Failure {
     Failure::new(
         codes::OUTDATED,
@@ -254,7 +252,7 @@ pub fn abandoned() -> Failure {
     )
 }
 
-/// Returns the failure for a transaction that is lost together with its leader.
+/// The transaction was lost with its leader.
 pub fn leader_lost() -> Failure {
     Failure::new(
         codes::LEASE_EXPIRED,
@@ -263,8 +261,7 @@ pub fn leader_lost() -> Failure {
     )
 }
 
-/// Returns the failure for a transaction that is lost together with its leader, if running it again has given
-/// other answers than the client was told.
+/// Replaying a transaction after a failover produced different results.
 pub fn another_answer() -> Failure {
     Failure::new(
         codes::OUTDATED,
@@ -282,8 +279,8 @@ pub fn not_a_leader(node: u64, leader: u64) -> Failure {
     )
 }
 
-/// Returns whether the failure of another node says that nothing was done there and nothing will be, and that
-/// the next leader may do it.
+/// Returns whether a remote failure guarantees that the request had no effect and can be retried on the next
+/// leader.
 pub fn is_not_done(failure: &Failure) -> bool {
     match failure.code.as_str() {
         codes::NOT_A_LEADER | codes::LEASE_EXPIRED => true,
@@ -292,8 +289,7 @@ pub fn is_not_done(failure: &Failure) -> bool {
     }
 }
 
-/// Returns the failure for clients that begin something on a node that is being stopped. Another node can do
-/// it.
+/// The node is shutting down. The client can retry on another node.
 pub fn stopping() -> Failure {
     Failure::new(
         codes::UNAVAILABLE,
@@ -302,8 +298,7 @@ pub fn stopping() -> Failure {
     )
 }
 
-/// Returns the failure for clients of a server that has failed. Its process is about to end, so drivers and
-/// forwarding members have to try another node.
+/// The server failed and is about to exit, so drivers and forwarding members must try another node.
 pub fn server_failed(why: &Fatal) -> Failure {
     Failure::new(
         codes::UNAVAILABLE,
@@ -312,7 +307,7 @@ pub fn server_failed(why: &Fatal) -> Failure {
     )
 }
 
-/// Returns the failure for a program whose embedded database has failed. Trying again would not help.
+/// The embedded database failed. Not retryable.
 pub fn embedded_failed(why: &Fatal) -> Failure {
     Failure::new(
         codes::UNKNOWN_ERROR,
@@ -321,13 +316,12 @@ pub fn embedded_failed(why: &Fatal) -> Failure {
     )
 }
 
-/// Returns the failure for clients of a node that is not a member of its cluster. What the node knows is old,
-/// or nothing, and another node answers.
+/// The node is not a cluster member, so its data is stale or absent. The client should use another node.
 pub fn no_member(why: &str) -> Failure {
     Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, format!("Nothing was done: {why}."))
 }
 
-/// Returns the failure if no read index could be had.
+/// No read index could be obtained.
 pub fn of_read(error: &ReadError) -> Failure {
     match error {
         ReadError::NoLeader | ReadError::NoQuorum | ReadError::Timeout => Failure::new(
@@ -337,7 +331,7 @@ pub fn of_read(error: &ReadError) -> Failure {
                 "A linearizable read is not possible now: {error}. Reads with samyama.read = \"stale\" are still available."
             ),
         ),
-        // The node is ending, in order or after a failure. Another member can answer.
+        // The node is stopping or has failed. Another member can serve the read.
         ReadError::Fatal(why) => Failure::new(
             codes::UNAVAILABLE,
             gql::DATABASE_UNAVAILABLE,
@@ -346,20 +340,19 @@ pub fn of_read(error: &ReadError) -> Failure {
     }
 }
 
-/// Returns the failure for a client that has to log on first.
 pub fn not_logged_on() -> Failure {
     let what =
         "This database requires authentication: log in with a user name and a password (scheme `basic`).";
     Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, what)
 }
 
-/// Returns the failure for a wrong password. It is the same if there is no such user.
+/// Used for both a wrong password and an unknown user.
 pub fn wrong_credentials() -> Failure {
     let what = "The user name or the password is wrong, or the user is suspended.";
     Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, what)
 }
 
-/// Returns the failure for a token that is not accepted. What is wrong with it stands in the audit log.
+/// The token was rejected. The audit log has the reason.
 pub fn wrong_token() -> Failure {
     Failure::new(
         codes::UNAUTHORIZED,
@@ -368,7 +361,7 @@ pub fn wrong_token() -> Failure {
     )
 }
 
-/// Returns the failure after which drivers get a new token and go on.
+/// Drivers react to this failure by refreshing the token.
 pub fn token_expired() -> Failure {
     Failure::new(codes::TOKEN_EXPIRED, gql::ACCESS_DENIED, "The token has expired.")
 }
@@ -397,21 +390,21 @@ pub fn too_many_attempts() -> Failure {
     )
 }
 
-/// Returns the failure for an open connection whose user does not exist any more.
+/// The connection's user no longer exists.
 pub fn user_gone(name: &str) -> Failure {
     let what =
         format!("The user `{name}` was dropped, renamed or suspended since this connection was opened.");
     Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, what)
 }
 
-/// Returns the failure for a transaction whose user has lost a privilege. It may not need that one, so drivers try it again.
+/// The user lost a privilege during the transaction. Retryable, because the transaction may not need it.
 pub fn rights_changed() -> Failure {
     let what =
         "Run the transaction again: its user has lost a privilege since it began. Nothing was committed.";
     Failure::new(codes::OUTDATED, gql::ACCESS_DENIED, what)
 }
 
-/// Returns the failure of a node whose lease on its copy of `system` has ended.
+/// The node's lease on `system` has expired.
 pub fn users_outdated(staleness_max: Duration) -> Failure {
     let what = format!(
         "This node cannot authorize users: it has not heard from the leader of `system` within \
@@ -421,7 +414,7 @@ pub fn users_outdated(staleness_max: Duration) -> Failure {
     Failure::new(codes::UNAVAILABLE, gql::ACCESS_DENIED, what)
 }
 
-/// Returns whether a request was refused because of who has sent it.
+/// Returns whether this is an authentication or authorization failure.
 pub fn is_about_security(failure: &Failure) -> bool {
     failure.gql_status == gql::ACCESS_DENIED || failure.code.starts_with("Neo.ClientError.Security.")
 }
@@ -431,13 +424,13 @@ pub fn cannot_impersonate(name: &str) -> Failure {
     Failure::new(codes::FORBIDDEN, gql::ACCESS_DENIED, what)
 }
 
-/// Returns the failure for an administration command of a client that acts as another user.
+/// An administration command was sent while impersonating another user.
 pub fn command_under_impersonation() -> Failure {
     let what = "Permission denied: users, roles, privileges, databases and aliases cannot be changed while impersonating a user.";
     Failure::new(codes::FORBIDDEN, gql::ACCESS_DENIED, what)
 }
 
-/// Returns the failure for a user who has to choose a new password before anything else.
+/// The user must change the password first.
 pub fn credentials_expired() -> Failure {
     Failure::new(
         codes::CREDENTIALS_EXPIRED,

@@ -1,13 +1,14 @@
-//! Leads from the request of a client to its result. It implements [`samyama_api::Session`].
+//! Turns client requests into results. Implements [`samyama_api::Session`].
 //!
 //! 1. [`admit`] resolves the database of a statement, gets its plan from [`compile`], and asks [`security`] whether its user may run
 //!    it. One function does that for all statements.
-//! 2. [`run`] runs a read on a view, and hands a write to the writer of its [`database`]. If another member leads, [`forward`] sends
-//!    the write there, so a client can send any statement to any member.
+//! 2. [`run`] runs a read on a view, and submits a write to the writer of its [`database`]. If another member
+//!    leads, [`forward`] sends    the write there, so a client can send any statement to any member.
 //!
-//! [`node`] has what all sessions share: the open databases, the limits and the list of sessions. `node::resources` gives statements
-//! their [`memory`], the `sources` of LOAD CSV and the files to `spill` to. [`procedures`] has the procedures that describe the node.
-//! [`history`] lets clients read the past and the change feed.
+//! [`node`] holds the shared state: the open databases, the limits and the list of sessions.
+//! `node::resources` gives statements their [`memory`], the `sources` of LOAD CSV and the files to `spill`
+//! to. [`procedures`] has the procedures that describe the node. [`history`] provides time travel and the
+//! change feed.
 
 pub mod admit;
 pub mod compile;

@@ -1,7 +1,7 @@
-//! Files for the rows of sorts and groupings that do not fit into memory.
+//! Spill files for sorts and aggregations that do not fit in memory.
 //!
-//! The files are in the data directory and have no names, so nothing is left of them after a crash. Only the
-//! process that wrote a file reads it. It keeps the place and the checksum of each block in memory.
+//! The files are anonymous files in the data directory, so a crash leaves nothing behind. Only the writing
+//! process reads them, and it keeps each block's offset and checksum in memory.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;

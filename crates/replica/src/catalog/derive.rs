@@ -13,7 +13,7 @@ use crate::history::changes::CaptureMode;
 /// A node of that graph.
 pub struct SystemNode {
     pub properties: Map,
-    /// The names of the roles to which its relationships lead.
+    /// The names of the roles that it links to.
     pub roles: Vec<Arc<str>>,
 }
 

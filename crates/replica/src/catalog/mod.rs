@@ -19,12 +19,12 @@ use samyama_raft::{GroupId, MemberId, MemberStatus};
 pub use self::derive::{SystemNode, nodes};
 use crate::history::changes::CaptureMode;
 
-/// The database whose graph has the catalog.
+/// The database whose graph stores the catalog.
 pub const SYSTEM: &str = "system";
-/// The database of a client that names none, unless its user has a home database. It may not exist.
+/// The database used when the client specifies none and the user has no home database. It may not exist.
 pub const DEFAULT_DATABASE: &str = "neo4j";
-/// Stands in the place of a Raft group for composite databases, which have none. Every node has each of them open, with
-/// an empty graph in memory.
+/// The placeholder group id of composite databases, which have no Raft group. Every node opens them with an
+/// empty in-memory graph.
 pub const NO_GROUP: GroupId = GroupId(u32::MAX);
 /// The role that every user has.
 const PUBLIC: &str = "PUBLIC";
@@ -34,14 +34,14 @@ const PUBLIC: &str = "PUBLIC";
 pub struct SystemCatalog {
     /// The fingerprint of the graph from which it was derived.
     pub version: u128,
-    /// The highest group that any database has had. A group is never used again.
+    /// The highest group id assigned so far. Ids are never reused.
     pub last_group: u32,
-    /// The members of the cluster for which the placements were computed, each with whether it votes.
+    /// The cluster members for which placements were computed, mapped to their voter status.
     members: BTreeMap<MemberId, bool>,
     pub users: BTreeMap<Arc<str>, User>,
     /// Whether any user, suspended or not, may create users.
     pub has_administrator: bool,
-    /// All databases but `system`, by their names in lower case.
+    /// All databases except `system`, keyed by lowercase name.
     pub databases: BTreeMap<Arc<str>, Arc<DatabaseRecord>>,
     pub aliases: BTreeMap<Arc<str>, Alias>,
     roles: BTreeMap<Arc<str>, Vec<(DatabaseScope, Privilege)>>,
@@ -49,13 +49,13 @@ pub struct SystemCatalog {
 
 #[derive(Debug)]
 pub struct User {
-    /// No other user has this id, before or after. It stays when the user is renamed.
+    /// Never reused, and stable across renames.
     pub id: Arc<str>,
-    /// Grows when the user is suspended or renamed, which ends all sessions of earlier epochs.
+    /// Incremented when the user is suspended or renamed, which invalidates existing sessions.
     pub session_epoch: u64,
     /// The hash of the password in the PHC format (`$argon2id$...`).
     pub password: Option<Arc<str>>,
-    /// Whether the user may do nothing but choose a new password.
+    /// Whether the user must change the password before doing anything else.
     pub must_change_password: bool,
     pub is_suspended: bool,
     pub home_database: Option<Arc<str>>,
@@ -76,16 +76,16 @@ pub struct DatabaseRecord {
     pub group: GroupId,
     /// The UUID of the database, which is part of every element id.
     pub uuid: Arc<str>,
-    /// The id of the seed with which it began. It is empty if there was none.
+    /// The id of the seed it was created from, or empty.
     pub seed: Arc<str>,
     pub is_read_only: bool,
     pub capture_mode: CaptureMode,
     pub default_isolation: IsolationLevel,
     /// When it was created, in milliseconds since 1970.
     pub created_ms: u64,
-    /// Whether its members were counted with TOPOLOGY. Otherwise it has those of the cluster.
+    /// Whether it has an explicit TOPOLOGY. Otherwise it runs on all cluster members.
     pub has_topology: bool,
-    /// Whether it should run, and where.
+    /// The desired state and placement.
     pub wanted: WantedGroup,
 }
 
@@ -112,7 +112,7 @@ impl SystemCatalog {
         self.is_initialised() && self.members == members.iter().map(|one| (one.id, one.voter)).collect()
     }
 
-    /// Returns the target of an alias, and any other name as it is.
+    /// Resolves an alias. Other names are returned unchanged.
     pub fn resolve<'a>(&'a self, name: &'a str) -> &'a str {
         self.aliases.get(name).map_or(name, |alias| &alias.database)
     }
@@ -129,8 +129,8 @@ impl SystemCatalog {
             .filter(move |(name, _)| name.strip_prefix(composite).is_some_and(|rest| rest.starts_with('.')))
     }
 
-    /// Returns the roles of a user with `PUBLIC`, and with those of the user's token that exist. Returns None if the user may
-    /// not log on: the user is suspended, or is unknown and gets no role from a token.
+    /// Returns a user's roles, including `PUBLIC` and any existing roles named by the token. Returns None if
+    /// the user cannot log in because it is suspended, or is unknown and has no role from a token.
     pub fn roles_of(&self, name: &str, token: Option<&ExternalUser>) -> Option<Vec<Arc<str>>> {
         let user = self.users.get(name);
         let of_token =
@@ -145,12 +145,13 @@ impl SystemCatalog {
         Some(roles)
     }
 
-    /// Returns what a user may do in a database, or None if the user may not log on. No privilege shows the graph of `system`.
+    /// Returns a user's privileges on a database, or None if the user cannot log in. No privilege exposes the
+    /// `system` graph.
     pub fn rights(&self, name: &str, token: Option<&ExternalUser>, database: &str) -> Option<Rights> {
         Some(self.rights_of_roles(name, self.roles_of(name, token)?, database))
     }
 
-    /// Like [`SystemCatalog::rights`], but a user who may not log on gets rights that allow nothing.
+    /// Like [`SystemCatalog::rights`], but returns no privileges for a user who cannot log in.
     pub fn rights_or_empty(&self, name: &str, token: Option<&ExternalUser>, database: &str) -> Rights {
         self.rights(name, token, database)
             .unwrap_or_else(|| Rights::new(name, database, Vec::new(), Vec::new()))
@@ -161,7 +162,7 @@ impl SystemCatalog {
             self.users.get(name).and_then(|user| user.home_database.as_deref()).unwrap_or(DEFAULT_DATABASE);
         let applies = |(scope, privilege): &&(DatabaseScope, Privilege)| match (scope, &privilege.segment) {
             (_, Segment::Nodes(_) | Segment::Relationships(_)) if database == SYSTEM => false,
-            // Every user may use `system`, which must not open files to one who has access to nothing.
+            // Every user may use `system`, so it must not give file access to a user with no other database.
             _ if database == SYSTEM && privilege.action == Action::Load && !privilege.is_denied => false,
             (DatabaseScope::All, _) => true,
             (DatabaseScope::Home, _) => self.resolve(home) == database,
@@ -172,7 +173,7 @@ impl SystemCatalog {
         Rights::new(name, database, roles, privileges)
     }
 
-    /// Returns whether a user who may log on has the privileges for all of these actions on the DBMS.
+    /// Returns whether any active user is allowed all of these DBMS actions.
     pub fn allows_anybody(&self, actions: &[Action]) -> bool {
         let mut all = self.users.keys().filter_map(|name| self.rights(name, None, SYSTEM));
         all.any(|rights| actions.iter().all(|action| rights.allow(&(*action).into())))
@@ -199,7 +200,8 @@ impl SharedCatalog {
         self.versions.subscribe()
     }
 
-    /// The outline that stands in for a graph while a snapshot is loaded has its fingerprint, so the catalog then stays.
+    /// The placeholder graph used while loading a snapshot has the old graph's fingerprint, so the catalog is
+    /// preserved.
     pub(crate) fn update(&self, graph: &Graph) {
         if graph.fingerprint() != self.load().version {
             self.current.store(Arc::new(SystemCatalog::of(graph)));

@@ -1,6 +1,6 @@
-//! Measures how long commits take, and how much is on its way through the log.
+//! Measures commit latency and in-flight log entries.
 //!
-//! [`Measured`] does this around the log, so that neither the writer nor the log has to count.
+//! [`Measured`] wraps the log, which keeps instrumentation out of the writer and the log itself.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,7 +23,6 @@ pub struct CommitMetrics {
     pub bytes_in_flight: AtomicU64,
 }
 
-/// A log that measures what passes through it.
 pub struct Measured<L> {
     inner: L,
     metrics: Arc<CommitMetrics>,
@@ -35,8 +34,7 @@ impl<L: ProposalLog> Measured<L> {
     }
 }
 
-/// Counts one entry as in flight until it is dropped: when the entry is applied, or when nobody waits for it
-/// any more.
+/// Counts an entry as in flight until it is applied or its future is dropped.
 struct InFlight {
     metrics: Arc<CommitMetrics>,
     bytes: u64,

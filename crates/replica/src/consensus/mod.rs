@@ -1,8 +1,8 @@
-//! What puts the writes of a database in order: a Raft member, or [`InMemoryLog`] for a database in memory.
+//! Orders the writes of a database, using Raft or, for an in-memory database, [`InMemoryLog`].
 //!
-//! A database without a data directory is a single process that keeps nothing on disk. For such a database a
-//! log, its writer thread and elections would cost time and promise nothing. So [`InMemoryLog`] applies each
-//! proposal at once, on the thread that proposes it (`docs/architecture/storage.md`).
+//! A database without a data directory lives in one process and persists nothing, so a log, a log thread and
+//! elections would be pure overhead. [`InMemoryLog`] applies each proposal immediately on the proposing
+//! thread (`docs/architecture/storage.md`).
 
 pub mod commit_metrics;
 
@@ -24,7 +24,7 @@ use crate::host::Boxed;
 use crate::state_machine::Machine;
 use crate::writer::{ProposalLog, ReadyReceiver};
 
-/// Puts the writes of a database in order. Cheap to clone.
+/// Orders the writes of a database. Cheap to clone.
 #[derive(Clone)]
 pub enum Consensus {
     Raft(Member<Tokio>),
@@ -32,7 +32,7 @@ pub enum Consensus {
 }
 
 impl Consensus {
-    /// Returns a channel with the leader as far as this node knows; None while it knows none.
+    /// Returns a watch channel for the known leader, if any.
     pub fn leader(&self) -> watch::Receiver<Option<MemberId>> {
         match self {
             Consensus::Raft(raft) => raft.leader(),
@@ -40,7 +40,7 @@ impl Consensus {
         }
     }
 
-    /// Returns the leader as far as this node knows at this moment.
+    /// Returns the currently known leader.
     pub fn leader_now(&self) -> Option<MemberId> {
         match self {
             Consensus::Raft(raft) => raft.leader_now(),
@@ -48,8 +48,8 @@ impl Consensus {
         }
     }
 
-    /// Returns true if no other node can have acknowledged a write that is not applied here. Then a read
-    /// needs to ask nobody.
+    /// Returns whether every acknowledged write is necessarily applied here, so that reads need no
+    /// coordination.
     pub fn decides_alone(&self) -> bool {
         match self {
             Consensus::Raft(raft) => raft.decides_alone(),
@@ -57,7 +57,7 @@ impl Consensus {
         }
     }
 
-    /// Returns a read index if this node leads and no other node can lead at this moment, as far as clocks tell.
+    /// Returns a read index if this node holds a valid leader lease.
     pub fn leased_index(&self) -> Option<LogIndex> {
         match self {
             Consensus::Raft(raft) => raft.leased_index(),
@@ -65,8 +65,7 @@ impl Consensus {
         }
     }
 
-    /// Returns the highest index that this leader has told others is committed. They may have applied it before this
-    /// node.
+    /// Returns the highest commit index sent to followers, which may apply it before this node does.
     pub fn committed_elsewhere(&self) -> LogIndex {
         match self {
             Consensus::Raft(raft) => raft.committed_elsewhere(),
@@ -74,8 +73,8 @@ impl Consensus {
         }
     }
 
-    /// Asks for a read index, which is at or after every write that was acknowledged before this call.
-    /// Resolves when this node has applied it.
+    /// Requests a read index that covers every write acknowledged before this call. Resolves once it is
+    /// applied locally.
     pub fn read_index(&self, timeout: Duration) -> Boxed<Result<LogIndex, ReadError>> {
         match self {
             Consensus::Raft(raft) => Box::pin(raft.read_index(timeout)),
@@ -93,7 +92,7 @@ impl Consensus {
         }
     }
 
-    /// Returns the newest changes of leadership that this node has noticed, oldest first.
+    /// Returns the recently observed leadership changes, oldest first.
     pub fn elections(&self) -> Vec<Election> {
         match self {
             Consensus::Raft(raft) => raft.elections(),
@@ -118,8 +117,8 @@ impl Consensus {
         }
     }
 
-    /// Hands leadership to member `to`, or to the most advanced follower if `to` is None. Returns the new
-    /// leader.
+    /// Transfers leadership to member `to`, or to the most up-to-date follower if `to` is None. Returns the
+    /// new leader.
     pub async fn transfer_leadership(
         &self,
         to: Option<MemberId>,
@@ -131,7 +130,7 @@ impl Consensus {
         }
     }
 
-    /// Makes one step of a change of members. The step goes on even if the future is dropped.
+    /// Performs one step of a membership change. The step continues even if the future is dropped.
     pub fn change_members(&self, change: Change) -> Boxed<Result<(), ChangeError>> {
         match self {
             Consensus::Raft(raft) => Box::pin(raft.change_members(change)),
@@ -180,14 +179,12 @@ impl ProposalLog for Consensus {
     }
 }
 
-/// The consensus of a database in memory: one node that always leads, and no log.
+/// Consensus for an in-memory database: a single permanent leader with no log.
 pub struct InMemoryLog {
     node: MemberId,
     address: NodeAddress,
-    /// The random id of the database, which is part of every element id.
     id: String,
     state: Mutex<InMemoryState>,
-    /// What [`ProposalLog::ready`] returns.
     ready: watch::Sender<Option<(Leadership, LogIndex)>>,
     leader: watch::Sender<Option<MemberId>>,
 }
@@ -224,9 +221,8 @@ impl InMemoryLog {
 
     /// Applies an entry on the calling thread.
     ///
-    /// A panic is contained, because there is no log from which a restarted node could recover: ending the
-    /// node would lose the whole database. The state machine goes back to the view that it has published,
-    /// which no entry changes in place.
+    /// Panics are caught because there is no log to recover from, so stopping the node would lose the
+    /// database. The state machine reverts to its published view, which is immutable.
     fn append(&self, payload: Bytes) -> Result<(LogIndex, Applied), ProposeError> {
         let mut state = self.state.lock();
         state.index += 1;

@@ -1,13 +1,13 @@
-//! What a client is told after a panic was contained.
+//! Client-facing errors for caught panics.
 //!
-//! A panic of a statement is contained where the statement runs (`mod.rs`), a panic of the writer in the
-//! writer (`writer/panicked.rs`), and any other panic of a session in `crates/session/src/run/contained.rs`.
+//! Statement panics are caught in `mod.rs`, writer panics in `writer/panicked.rs`, and other session panics
+//! in `crates/session/src/run/contained.rs`.
 
 use samyama_api::{codes, gql};
 use samyama_base::panics::PanicId;
 use samyama_exec::{ErrorKind, ExecError};
 
-/// Returns the message for a client whose statement certainly changed nothing.
+/// Returns the message for a statement that is known to have changed nothing.
 pub fn unchanged_message(id: PanicId) -> String {
     format!(
         "The statement failed with an internal error. It had no effect, and the node is still running. \

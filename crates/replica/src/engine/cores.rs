@@ -1,4 +1,4 @@
-//! Lends cores to large reads.
+//! Uses idle cores to parallelize large reads.
 //!
 //! A helper thread works only while the long reads of the process and their helpers leave a core free. It has a
 //! lower priority than the threads for writes, heartbeats and small reads.
@@ -14,9 +14,9 @@ use samyama_exec::SpareCores;
 
 pub struct Cores {
     count: usize,
-    /// The number of threads that compute for long reads.
+    /// The number of threads working on long reads.
     busy: AtomicUsize,
-    /// The helper threads, once they are needed, with the id of the process that has started them.
+    /// The lazily started helper threads and the id of the process that started them.
     helpers: Mutex<Option<(u32, Arc<ThreadPool>)>>,
 }
 
@@ -41,8 +41,8 @@ impl Cores {
         Busy(self)
     }
 
-    /// Returns None if no threads can be started. There is one more of them than can be at work, so that no
-    /// statement waits for the helpers of another.
+    /// Returns None if the threads cannot be started. The pool has one spare thread so that statements never
+    /// wait for each other's helpers.
     fn helpers(&self) -> Option<Arc<ThreadPool>> {
         let (mut helpers, process) = (self.helpers.lock(), std::process::id());
         if helpers.as_ref().is_none_or(|(starter, _)| *starter != process) {
@@ -53,7 +53,8 @@ impl Cores {
                 lower_priority();
             };
             let pool = builder.start_handler(prepare).build().ok()?;
-            // A Python program may have forked. The threads of its parent do not exist here, and cannot be told to end.
+            // The process may have forked, in which case the parent's threads do not exist here and cannot be
+            // stopped.
             std::mem::forget(helpers.replace((process, Arc::new(pool))));
         }
         helpers.as_ref().map(|(_, pool)| Arc::clone(pool))
@@ -63,7 +64,7 @@ impl Cores {
     fn help(&self, work: impl FnOnce()) -> Option<Duration> {
         let _busy = (self.free() > 0).then(|| self.occupy())?;
         let began = Instant::now();
-        // A read changes nothing, and the statement repeats the work of a helper that has panicked.
+        // Reads have no side effects, and the statement redoes the work of a helper that panicked.
         panics::contained(work).ok().map(|()| began.elapsed())
     }
 }
@@ -88,7 +89,7 @@ impl SpareCores for Cores {
     }
 }
 
-/// Only Linux has a priority for each thread. A helper also works if it cannot be changed.
+/// Best effort: only Linux has per-thread priorities.
 fn lower_priority() {
     #[cfg(target_os = "linux")]
     let _ = rustix::process::nice(5);

@@ -1,5 +1,5 @@
-//! Runs statements with the executor (`samyama_exec`). [`run_write`] runs a statement to its end on a draft;
-//! [`run_read`] streams the rows of a read.
+//! Runs statements with the executor (`samyama_exec`). [`run_write`] runs a statement to completion on a
+//! draft; [`run_read`] streams the rows of a read.
 
 pub mod contained;
 pub mod cores;
@@ -28,17 +28,16 @@ use crate::host::{self, Host};
 use crate::keys::TransactionKeys;
 use crate::limits::{ENTRY_BYTES_TARGET, INLINE_READ_BUDGET, WRITE_ROWS_BYTES_FREE, WRITER_BUDGET};
 
-/// What a statement executes.
 pub enum Program {
     Plan(Arc<Plan>),
     /// A plan from the plan cache.
     Cached(Arc<dyn CachedPlan>),
-    /// For tests of the writer: a function that does to the draft what a plan would do.
+    /// A function that stands in for a plan in writer tests.
     #[cfg(test)]
     Script(Script),
 }
 
-/// A plan that runs again and again.
+/// A plan that is reused across executions.
 pub trait CachedPlan: Send + Sync {
     fn plan(&self) -> &Plan;
 
@@ -78,13 +77,13 @@ pub struct Statement {
     pub security: SecurityContext,
     /// The keys under which the statement takes effect at most once.
     pub keys: TransactionKeys,
-    /// Whether the keys go into the log even if the statement changes nothing. That is necessary if the
-    /// statement may be sent again, or if an earlier attempt at it may still arrive.
+    /// Whether to log the keys even if the statement changes nothing. Required if it may be retried or an
+    /// earlier attempt may still arrive.
     pub takes_key: bool,
     /// A hash of the text and the parameters. It is only set with an idempotency key.
     pub digest: u128,
     pub waits: CompletedWaits,
-    /// Who runs it, for the history. None for a read, and for what the database runs by itself.
+    /// The attribution recorded in the history. None for reads and internal statements.
     pub origin: Option<Box<Origin>>,
 }
 
@@ -92,7 +91,7 @@ pub struct Statement {
 #[derive(Clone, Default)]
 pub struct TransactionListing {
     pub number: u64,
-    /// The number of the transaction for whose lock it waits, or 0.
+    /// The number of the blocking transaction, or 0.
     pub blocked_by: Option<Arc<AtomicU64>>,
 }
 
@@ -102,7 +101,7 @@ impl TransactionListing {
     }
 }
 
-/// What all writes of one epoch of the writer share.
+/// State shared by all writes in a writer epoch.
 #[derive(Clone)]
 pub struct WriteContext {
     pub ids: IdAllocator,
@@ -119,13 +118,14 @@ impl Statement {
         self.plan().map_or(0, |plan| plan.document_hash) ^ self.isolation as u64
     }
 
-    /// Returns whether a read runs to its end even if its rows are discarded: for its profile, or because it is the end of a
-    /// statement that writes.
+    /// Returns whether a read must run to completion even if its rows are discarded, because it is profiled
+    /// or is the last stage of a write.
     pub fn must_finish(&self) -> bool {
         self.program.plan().is_some_and(|plan| plan.mode() == PlanMode::Profile || plan.is_batched())
     }
 
-    /// Returns whether it may keep others waiting, which takes a privilege to write. Other statements are only validated.
+    /// Returns whether it may take locks, which requires a write privilege. Other statements are only
+    /// validated.
     pub(crate) fn may_lock(&self) -> bool {
         match self.plan().filter(|plan| plan.administration().is_some()) {
             Some(command) => !command.requirements().is_empty(),
@@ -133,12 +133,12 @@ impl Statement {
         }
     }
 
-    /// Returns the scope that a user needs to get the rows again under the same key.
+    /// Returns the read scope required to replay its rows under the same key.
     pub(crate) fn answer_scope(&self) -> ReadScope {
         if self.waits.has_plans() { self.security.exact_scope() } else { self.security.read_scope() }
     }
 
-    /// Returns who runs it, with the metadata that a run has added.
+    /// Returns its origin, including metadata added during execution.
     pub(crate) fn origin_with(&self, metadata: &Map) -> Cow<'_, Origin> {
         let mut origin = self.origin.as_deref().map(Cow::Borrowed).unwrap_or_default();
         if !metadata.is_empty() {
@@ -147,15 +147,15 @@ impl Statement {
         origin
     }
 
-    /// Returns the flag that says whether the last run was long, if the plan is one that may write, or read much.
+    /// Returns the flag that records a slow last execution, for plans that may write or read a lot of data.
     fn was_long(&self) -> Option<&AtomicBool> {
         let Program::Cached(cached) = &self.program else { return None };
         (cached.plan().kind() != PlanKind::Read || cached.plan().chunks().is_some())
             .then(|| cached.was_long())
     }
 
-    /// Runs `work`, and remembers whether a run on the pool has exceeded `long_after`. If the last one has, this returns None on a
-    /// shared thread, where the work would be thrown away again.
+    /// Runs `work` and records whether a pool execution exceeded `long_after`. If the previous one did,
+    /// returns None on a shared thread, where the work would be wasted.
     fn unless_long<T>(&self, run_on: RunOn, long_after: Duration, work: impl FnOnce() -> T) -> Option<T> {
         match (self.was_long(), run_on) {
             (Some(was_long), RunOn::SharedThreadUntil(_)) if was_long.load(Ordering::Relaxed) => None,
@@ -172,7 +172,7 @@ impl Statement {
         Caller { resources: &self.resources, security: &self.security, waits: &self.waits }
     }
 
-    /// Runs `work` with enough stack for the plan, and charges its processor time to the statement's user.
+    /// Runs `work` with enough stack for the plan, and charges its CPU time to the statement's user.
     fn metered<T>(&self, work: impl FnOnce() -> T) -> T {
         let work = || match self.program.plan() {
             Some(plan) => plan.with_stack(work),
@@ -203,17 +203,17 @@ impl Statement {
 /// Where a statement runs, and how long it may run there.
 #[derive(Clone, Copy, Debug)]
 pub enum RunOn {
-    /// On the writer or on a serving thread, until this moment: other work waits for the thread.
+    /// On the writer or a serving thread, up to a deadline, because other work needs the thread.
     SharedThreadUntil(Instant),
-    /// On a thread of the pool, where it may wait.
+    /// On a pool thread, where it may block.
     Pool,
 }
 
-/// The result of a write.
 #[derive(Default)]
 pub struct WriteResult {
     pub rows: Vec<Batch>,
-    /// The memory for sending large rows. It is taken before the commit, because the rows cannot be refused afterwards.
+    /// Memory for sending large rows. Reserved before the commit, because the statement cannot fail
+    /// afterward.
     pub rows_memory: Option<Reservation>,
     /// The same for encoding large effects.
     pub entry_memory: Option<Reservation>,
@@ -223,11 +223,11 @@ pub struct WriteResult {
     pub effects: Vec<Effect>,
     /// Measured where the statement runs, so that the writer need not read the effects for it.
     pub effects_bytes: usize,
-    /// Those of the effects, once they were needed.
+    /// Computed lazily from the effects.
     pub changes: Option<ChangeSet>,
     /// See [`samyama_exec::Finished::builds`].
     pub builds: Vec<Arc<SchemaBuild>>,
-    /// What the effects have allocated in the draft, minus what they have freed.
+    /// The net allocation of the effects in the draft.
     pub draft_bytes: isize,
     pub reads: ReadSet,
     /// See [`samyama_exec::Finished::snapshot_reads`].
@@ -235,7 +235,7 @@ pub struct WriteResult {
     pub ids: Option<IdLease>,
     pub counters: Counters,
     pub profile: Option<Value>,
-    /// What it has added to the metadata of its transaction.
+    /// The transaction metadata that it added.
     pub metadata: Map,
 }
 
@@ -245,7 +245,8 @@ pub(crate) fn effects_bytes(effects: &[Effect]) -> usize {
 }
 
 impl WriteResult {
-    /// Estimates the memory that it has added: what applying its effects has allocated, and their values, which existed before.
+    /// Estimates the added memory: allocations from applying the effects, plus their previously allocated
+    /// values.
     pub(crate) fn added_bytes(&self) -> isize {
         self.draft_bytes.max(0).saturating_add_unsigned(self.effects_bytes)
     }
@@ -256,19 +257,18 @@ impl WriteResult {
     }
 }
 
-/// A write that failed.
 pub struct Failed {
     pub error: ExecError,
     /// Whether the draft may have been changed.
     pub dirty: bool,
 }
 
-/// Runs a statement to its end on a draft, on behalf of its user. After a failure the draft may be half changed, and the caller has
-/// to go back to the state before it.
+/// Runs a statement to completion on a draft, as its user. On failure the draft may be partially modified and
+/// the caller must roll it back.
 ///
-/// A panic of the statement is contained and becomes a failure. That is safe: everything half done is in the
-/// draft, which the caller drops, or in the execution, which no longer exists. A draft shares memory with
-/// other drafts and views, but never changes a shared part.
+/// A panic is caught and returned as a failure. This is unwind-safe because partial state lives only in the
+/// draft and the execution, both of which are dropped. Drafts never modify memory shared with other drafts or
+/// views.
 pub fn run_write(
     host: &dyn Host,
     statement: &Statement,
@@ -297,7 +297,7 @@ pub fn run_write(
         let result = statement.unless_long(run_on, WRITER_BUDGET, run).unwrap_or_else(skipped)?;
         check(true).map(|()| result)
     });
-    // Whatever has happened, the next statement on this draft may be that of another user.
+    // Always reset, because the next statement on this draft may belong to another user.
     draft.act_for(None);
     match result.unwrap_or_else(|id| Err(Failed { error: error_unchanged(id), dirty: true })) {
         Ok(result) => {
@@ -340,7 +340,7 @@ fn execute_write(
         loop {
             match execution.next() {
                 Ok(Some(batch)) => {
-                    // The client gets the rows only when the write is committed, so all of them are kept.
+                    // Rows are sent only after the commit, so all of them are buffered.
                     bytes += batch.bytes;
                     if bytes > statement.memory_bytes_max {
                         return Err(Failed { error: too_many_rows(statement.memory_bytes_max), dirty: true });
@@ -392,8 +392,8 @@ pub struct ReadDone {
     pub profile: Option<Value>,
 }
 
-/// Runs a read on the part of the graph that its user may see, and hands each batch of rows to `sink`, until `sink` returns false. A panic is contained and
-/// becomes an error, which is safe because a read changes nothing that outlives it.
+/// Runs a read on the subgraph visible to its user, passing batches to `sink` until it returns false. A panic
+/// is caught and returned as an error, which is safe because reads have no side effects.
 pub fn run_read(
     statement: &Statement,
     view: &View,
@@ -455,7 +455,7 @@ pub fn has_entities(value: &Value) -> bool {
 }
 
 /// # Errors
-/// The graph only stands in for one that is being loaded.
+/// The graph is a placeholder for one that is still loading.
 pub fn require_loaded(graph: &Graph) -> Result<(), ExecError> {
     if !graph.is_outline() {
         return Ok(());

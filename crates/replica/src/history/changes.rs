@@ -1,8 +1,8 @@
 //! The net change of each node and relationship in one transaction, as the change feed reports it.
 //!
-//! The state after the transaction comes from the graph, and the state before it from that and the undo log. An entity that is
-//! the same afterwards has no change. The order lets a reader repeat them: creations, updates, and then deletions, with no
-//! relationship before its nodes or after them.
+//! The after state comes from the graph, and the before state is derived using the undo log. Unchanged
+//! entities are omitted. Changes are ordered for replay: creations, updates, then deletions, so that a
+//! relationship never exists without its nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +45,6 @@ pub struct State {
 /// The values of each key constraint on an entity.
 pub type Keys = Vec<(EntityKind, Vec<(KeyId, Value)>)>;
 
-/// What identifies a node.
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
 pub struct NodeIdentity {
     pub id: NodeId,
@@ -53,7 +52,7 @@ pub struct NodeIdentity {
     pub keys: Keys,
 }
 
-/// The entity that was changed, as it was before, or else as it was created.
+/// The changed entity as of before the transaction, or as created.
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
 pub enum ChangedEntity {
     Node(NodeIdentity),
@@ -76,7 +75,7 @@ pub struct Change {
     pub after: Option<State>,
 }
 
-/// Reads the next change of those that [`encode`] has written, and moves `bytes` past it.
+/// Decodes the next change written by [`encode`] and advances `bytes`.
 pub fn take(bytes: &mut &[u8]) -> Result<Change, FormatError> {
     skip(bytes)?.take_borsh()
 }
@@ -86,8 +85,8 @@ pub fn skip<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], FormatError> {
     bytes.take_bytes()
 }
 
-/// Returns the changes of the transaction that has led to `graph`. Returns None if they take more than `bytes_max`, or if the
-/// undo log is not that of this transaction.
+/// Encodes the changes of the transaction that produced `graph`. Returns None if they exceed `bytes_max` or
+/// the undo log does not match.
 pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usize) -> Option<Vec<u8>> {
     let mut touches = Vec::new();
     for inverse in decoded(undo_log) {
@@ -175,7 +174,8 @@ struct NetChanges<'a> {
     touches: &'a [(Id, usize)],
     /// The properties of all key constraints.
     identifying: BTreeSet<KeyId>,
-    /// The ends of deleted relationships, as far as the transaction has changed them. One node can have many relationships.
+    /// Caches the prior state of modified endpoints of deleted relationships, since many relationships can
+    /// share a node.
     nodes_before: BTreeMap<NodeId, NodeIdentity>,
 }
 
@@ -255,7 +255,7 @@ impl NetChanges<'_> {
         &from[..from.partition_point(|(other, _)| *other == id)]
     }
 
-    /// Takes back what happened to an entity. Also returns the ends of a relationship that was deleted.
+    /// Reconstructs an entity's prior state. Also returns the endpoints of a deleted relationship.
     fn before(
         &self,
         id: Id,
@@ -288,7 +288,7 @@ impl NetChanges<'_> {
         Ok((state, ends))
     }
 
-    /// Returns a node of a relationship, as it was before the transaction or as it is after it.
+    /// Returns a relationship endpoint as of before or after the transaction.
     fn end(&mut self, id: NodeId, is_before: bool) -> Result<NodeIdentity, FormatError> {
         if !is_before || self.touches_of(Id::Node(id)).is_empty() {
             let labels: Vec<_> = self.graph.labels(id).collect();
@@ -334,7 +334,7 @@ impl State {
         }
     }
 
-    /// Returns the labels and properties that `other` does not have in the same way.
+    /// Returns the labels and properties that are missing or different in `other`.
     fn without(&self, other: &State) -> State {
         let labels = self.labels.iter().filter(|label| other.labels.binary_search(label).is_err());
         let properties = self.properties.iter().filter(|(key, value)| !identical(value, &other.get(*key)));

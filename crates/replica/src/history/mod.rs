@@ -1,14 +1,15 @@
 //! The history of a database: its newest committed transactions, addressed by their numbers (decision 0718).
 //!
-//! The leader describes each transaction in its log entry ([`record`]), and the state machine copies those bytes here. So a
-//! transaction reads the same on every member. The history is in memory and in every snapshot, which brings it to a member that
-//! catches up. Each member drops the oldest transactions by itself, and no reader can prevent that.
+//! The leader describes each transaction in its log entry ([`record`]) and the state machine copies those
+//! bytes here, so records are identical on all members. The history is held in memory and included in
+//! snapshots, so lagging members receive it too. Each member evicts old transactions independently,
+//! regardless of readers.
 //!
-//! - [`record`]: what is known about one transaction.
-//! - [`segment`]: consecutive records as one piece of bytes.
+//! - [`record`]: the record of one transaction.
+//! - [`segment`]: consecutive records in one buffer.
 //! - [`changes`]: the net change of each node and relationship, for the change feed.
-//! - [`past`]: an earlier graph from the present one.
-//! - [`run`]: the format in which transactions go to the archive, and how a restore applies them.
+//! - [`past`]: reconstructs earlier graphs.
+//! - [`run`]: the archive format and its replay during a restore.
 
 pub mod changes;
 pub mod past;
@@ -27,7 +28,7 @@ use samyama_bytes::{FormatError, read_block, write_block};
 use self::segment::{HistorySegment, Position};
 use crate::limits::{HISTORY_SEGMENT_BYTES_TARGET, TRANSACTION_BYTES_MAX};
 
-/// The kept transactions. A clone shares all but the newest few kilobytes.
+/// The retained transactions. A clone shares all but the newest few kilobytes.
 #[derive(Clone, Default)]
 pub struct History {
     /// Oldest first, and without gaps.
@@ -38,18 +39,18 @@ pub struct History {
     /// The position before the first record of `tail`.
     tail_base: Position,
     last: Position,
-    /// The newest transaction without changes for the feed.
+    /// The latest transaction whose changes were not captured for the feed.
     last_uncaptured: u64,
     bytes_max: usize,
 }
 
 impl History {
-    /// Returns a history that has nothing from before this position.
+    /// Returns an empty history starting at this position.
     pub fn after(position: Position) -> Self {
         Self { tail_base: position, last: position, ..Self::default() }
     }
 
-    /// Returns the position before the oldest kept transaction.
+    /// Returns the position before the oldest retained transaction.
     pub fn base(&self) -> Position {
         self.sealed.front().map_or(self.tail_base, |segment| segment.base)
     }
@@ -72,13 +73,13 @@ impl History {
         self.shrink_to(bytes_max);
     }
 
-    /// Returns how long the effects, the undo log and the changes of one transaction may each be. Longer ones are not kept, so that a
-    /// single transaction never displaces all those before it.
+    /// Returns the size limit for each of a transaction's effects, undo log and changes. Larger parts are
+    /// omitted so that one transaction cannot evict the whole history.
     pub fn part_bytes_max(&self) -> usize {
         (self.bytes_max / 4).min(TRANSACTION_BYTES_MAX)
     }
 
-    /// Takes over the transactions of a snapshot, and keeps the limit.
+    /// Replaces the contents with a snapshot's history, preserving the limit.
     pub(crate) fn replace(&mut self, other: History) -> History {
         let replaced = std::mem::replace(self, other);
         self.set_bytes_max(replaced.bytes_max);
@@ -138,12 +139,12 @@ impl History {
         }
     }
 
-    /// Returns the segment that has a transaction, or None if that is not kept.
+    /// Returns the segment containing a transaction, if it is retained.
     pub fn segment_with(&self, number: u64) -> Option<HistorySegment> {
         self.first_segment(|last| last.number >= number).filter(|segment| segment.base.number < number)
     }
 
-    /// Returns the oldest segment whose last position fulfils a condition, which all later positions must fulfil too.
+    /// Returns the oldest segment whose last position satisfies a monotonic predicate.
     fn first_segment(&self, is_reached: impl Fn(&Position) -> bool) -> Option<HistorySegment> {
         let sealed = self.sealed.get(self.sealed.partition_point(|segment| !is_reached(&segment.last)));
         sealed.cloned().or_else(|| self.tail_segment().filter(|tail| is_reached(&tail.last)))
@@ -176,8 +177,8 @@ impl History {
             .filter(|found| found.commit_us <= time_us)
     }
 
-    /// Returns the transactions after `number`, up to the segment with which they reach `bytes_max`. Returns None if the next
-    /// transaction is no longer kept.
+    /// Returns the transactions after `number`, in whole segments, until `bytes_max` is reached. Returns None
+    /// if the next transaction was evicted.
     pub fn segments_after(&self, number: u64, bytes_max: usize) -> Option<Vec<HistorySegment>> {
         let (mut found, mut bytes, mut last) = (Vec::new(), 0, number);
         while last < self.last.number && bytes < bytes_max {
@@ -198,7 +199,7 @@ impl History {
         self.sealed.iter().chain(&tail).try_for_each(|segment| write_block(segment, out))
     }
 
-    /// Reads and checks what [`History::write`] has written. Keeps the newest `bytes_max` bytes of it.
+    /// Reads and verifies the output of [`History::write`], retaining the newest `bytes_max` bytes.
     pub(crate) fn read(input: &mut dyn Read, bytes_max: usize) -> io::Result<Self> {
         let (base, last_uncaptured, count): (_, _, u64) = read_block(input, "the history header", 64)?;
         let mut history = Self { last_uncaptured, ..Self::after(base) };

@@ -1,5 +1,5 @@
-//! Builds an earlier graph by applying undo logs to a later one. Both share everything that has not changed in between, so the
-//! cost follows the changes and not the size of the graph.
+//! Reconstructs an earlier graph by applying undo logs to a later one. Unchanged data is shared, so the cost
+//! is proportional to the changes rather than the graph size.
 
 use samyama_bytes::FormatError;
 use samyama_graph::{Draft, Effect, Graph, View, decode_effect};
@@ -9,11 +9,11 @@ use super::segment::HistorySegment;
 
 #[derive(Debug)]
 pub enum PastError<E> {
-    /// The undo log of this transaction was too long to be kept.
+    /// The undo log of this transaction was too large to retain.
     TooLarge(u64),
-    /// The history does not fit the graph, which is a bug.
+    /// The history does not match the graph, which is a bug.
     Inconsistent(String),
-    /// The caller has given up.
+    /// The caller cancelled.
     Stopped(E),
 }
 

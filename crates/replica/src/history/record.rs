@@ -1,4 +1,4 @@
-//! What the history knows about one transaction, and how the leader describes it in a log entry (`docs/format/history.md`).
+//! The history record of a transaction and its encoding in a log entry (`docs/format/history.md`).
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,12 +12,12 @@ use super::segment::Position;
 /// Deeper parts of the metadata are recorded as null.
 const METADATA_DEPTH_MAX: usize = 16;
 
-/// Who has run a transaction. The default stands for the database itself.
+/// Who ran a transaction. The default denotes an internal transaction.
 #[derive(Clone, Debug, Default)]
 pub struct Origin {
-    /// The user on whose behalf it ran. None if nobody has to log on.
+    /// The executing user. None if authentication is disabled.
     pub user: Option<Arc<str>>,
-    /// The user who had logged on, if that one impersonated `user`.
+    /// The authenticated user, if it impersonated `user`.
     pub impersonator: Option<Arc<str>>,
     pub metadata: Option<Arc<Map>>,
     /// Recorded only for the change feed.
@@ -26,7 +26,7 @@ pub struct Origin {
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OriginConnection {
-    /// The node that has run the transaction.
+    /// The node that ran the transaction.
     pub node: u64,
     /// When the transaction began, in microseconds since 1970.
     pub start_us: u64,
@@ -36,7 +36,7 @@ pub struct OriginConnection {
 }
 
 impl Origin {
-    /// Adds to the metadata what `tx.setMetaData` has set.
+    /// Merges in metadata set by `tx.setMetaData`.
     pub fn add_metadata(&mut self, more: &Map) {
         for (key, value) in more.iter() {
             Arc::make_mut(self.metadata.get_or_insert_default()).insert(Arc::clone(key), value.clone());
@@ -122,14 +122,14 @@ fn count(effects: &[Effect]) -> [u64; COUNTED.len()] {
     counts
 }
 
-/// What the leader knows about a transaction when it commits it.
+/// The leader's input for a history record.
 pub(crate) struct Description<'a> {
     /// The graph after the transaction, with its undo log.
     pub draft: &'a Draft,
     pub commit_us: u64,
     pub origin: &'a Origin,
     pub mode: CaptureMode,
-    /// Longer changes are left out.
+    /// Larger change lists are omitted.
     pub changes_bytes_max: usize,
 }
 
@@ -162,7 +162,7 @@ pub(super) fn take_optional<'a>(bytes: &mut &'a [u8]) -> Result<Option<&'a [u8]>
     bytes.take_small::<usize>()?.checked_sub(1).map(|length| bytes.take_slice(length)).transpose()
 }
 
-/// One transaction of the history. Each of its three large parts is None if it was too long to be kept.
+/// A transaction in the history. Each of its three large parts is None if it was too large to retain.
 #[derive(Clone, Copy)]
 pub struct Record<'a> {
     /// The state after it.
@@ -173,7 +173,7 @@ pub struct Record<'a> {
     pub effects: Option<&'a [u8]>,
     /// See [`Draft::undo_log`].
     pub undo_log: Option<&'a [u8]>,
-    /// What [`changes::take`] reads. None also if `mode` is off.
+    /// The input to [`changes::take`]. Also None if capture is off.
     pub changes: Option<&'a [u8]>,
     origin: &'a [u8],
 }

@@ -20,7 +20,7 @@ pub fn write(segments: &[HistorySegment], out: &mut dyn Write) -> io::Result<()>
 /// Reads one or more runs.
 ///
 /// # Errors
-/// When they are damaged or cut short, or have a gap.
+/// The input is corrupt, truncated or has a gap.
 pub fn read(mut bytes: &[u8]) -> io::Result<Vec<HistorySegment>> {
     let mut segments = Vec::<HistorySegment>::new();
     loop {
@@ -43,7 +43,8 @@ pub fn read(mut bytes: &[u8]) -> io::Result<Vec<HistorySegment>> {
 /// Applies the next transaction, and checks the fingerprint.
 ///
 /// # Errors
-/// When the record is not that of the next transaction of this graph, or has no effects. The draft may be half changed then.
+/// The record is not the graph's next transaction, or its effects were omitted. The draft may be left
+/// partially modified.
 pub fn apply(record: &Record<'_>, draft: &mut Draft) -> Result<(), FormatError> {
     let number = record.position.number;
     let Some(effects) = record.effects else {

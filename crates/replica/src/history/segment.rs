@@ -1,4 +1,4 @@
-//! Consecutive records of the history as one piece of bytes (`docs/format/history.md`).
+//! Consecutive records of the history in one buffer (`docs/format/history.md`).
 
 use std::io::{self, Read};
 
@@ -16,7 +16,7 @@ const SEGMENT_BYTES_MAX: usize = 1 << 30;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Position {
     pub number: u64,
-    /// Microseconds since 1970, later than those of every earlier transaction. 0 for the state with which a database began.
+    /// Microseconds since the Unix epoch, strictly increasing across transactions. 0 for the initial state.
     pub commit_us: u64,
     pub fingerprint: u128,
 }
@@ -58,7 +58,7 @@ impl HistorySegment {
         (self.base.number..self.last.number).map_while(move |before| take_record(&mut rest, before + 1).ok())
     }
 
-    /// Returns the segment from the first record on for which `is_skipped` is false.
+    /// Returns the segment without the leading records that match `is_skipped`.
     #[must_use]
     pub fn without(&self, is_skipped: impl Fn(&Record<'_>) -> bool) -> Self {
         let (mut base, mut rest) = (self.base, &self.bytes[..]);
@@ -69,7 +69,7 @@ impl HistorySegment {
         Self { base, last: self.last, bytes: self.bytes.slice_ref(rest) }
     }
 
-    /// Reads a block, and checks that its records lead from its base to its last position.
+    /// Reads a block, and checks that its records span from its base to its last position.
     pub(super) fn read(input: &mut dyn Read) -> io::Result<Self> {
         let segment: Self = read_block(input, "a history segment", SEGMENT_BYTES_MAX)?;
         let is_whole = segment.base.number < segment.last.number

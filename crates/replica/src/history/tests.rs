@@ -1,4 +1,4 @@
-//! Tests of the limits and of the look-ups of a history. The simulation checks its content.
+//! Tests of history limits and lookups. The simulation verifies the contents.
 
 use samyama_graph::{Draft, Effect, NodeId};
 use samyama_raft::Leadership;

@@ -1,40 +1,40 @@
-//! Keys under which a transaction takes effect at most once, however often it is sent.
+//! Deduplication keys, which make a transaction take effect at most once regardless of retries.
 //!
 //! There are two kinds:
-//! - A *forwarding key* is drawn by a member that forwards a write for its client. If the connection to the leader
-//!   is lost, the member sends the same write again under the same key, to the node that leads by then.
-//! - An *idempotency key* is chosen by the client (`samyama.idempotency_key`), for the case that the client
-//!   itself loses its connection or is restarted.
+//! - A *forwarding key* is allocated by a member that forwards a write. If it loses its connection to the
+//!   leader, it retries on the current leader with the same key.
+//! - An *idempotency key* is chosen by the client (`samyama.idempotency_key`), to cover its own disconnects
+//!   and restarts.
 //!
-//! **The log decides.** Of all transactions with the same key, the first one in the log takes effect, and
-//! every other one gets its answer. The writer ([`crate::writer`]) refuses the others before they are proposed.
-//! It can do so because at any time it knows every transaction with the key that will ever stand in the log
-//! before its own:
+//! **The log is the arbiter.** The first transaction in the log with a given key takes effect, and duplicates
+//! receive its result. The writer ([`crate::writer`]) detects duplicates before proposing them, because it
+//! always knows every transaction that can precede its own in the log:
 //!
-//! 1. The writer opens when everything in the leader's log is applied (`RaftNode::writer_ready`), including the
-//!    leader's own first entry. An entry of an earlier leader that is not applied by then never takes effect.
-//!    Leaders never go back along the committed log, so the entry could only be committed after an entry of
-//!    this leader. There its log id names this leader or a later one, while the entry itself names the
-//!    earlier one, and the fence ignores such an entry.
+//! 1. The writer opens once the leader's whole log is applied (`RaftNode::writer_ready`), including the
+//!    leader's own first entry. An entry from an earlier leader that is not applied by then never takes
+//!    effect. Leader ids are monotonic along the committed log, so it could only commit after an entry from
+//!    this leader. Its log id would then name this leader or a later one while its payload names the earlier
+//!    one, and the fence ignores such entries.
 //! 2. From then on, all entries that pass the fence come from this writer. The keys of those that are not
 //!    applied yet are kept with the writer's head; the keys of the others are in the [`KeyTable`].
 //!
-//! So if an open writer does not find a key, no earlier attempt has taken effect or ever will. An attempt that
-//! is still under way, for example in the buffer of a socket, arrives later and finds the key taken.
+//! So if an open writer does not find a key, no earlier attempt has taken effect or ever will. An attempt
+//! that is still in flight, for example in a socket buffer, arrives later and finds the key taken.
 //!
-//! The same rule resolves a COMMIT whose answer was lost: the forwarding node proposes the key alone, without
-//! effects, and the key is *abandoned*. If the COMMIT was in the log first, its index is the answer. If not,
-//! the COMMIT finds the key taken whenever it arrives.
+//! The same rule resolves a COMMIT whose response was lost: the forwarding node proposes the key alone,
+//! without effects, and the key is *abandoned*. If the COMMIT was in the log first, its index is returned. If
+//! not, the COMMIT finds the key taken whenever it arrives.
 //!
-//! **What is forgotten, and when.** Forward keys are numbers. With each key the forwarding node says below which
-//! number all its keys are resolved. Keys below that number are dropped, and a write that still arrives with
-//! one of them is refused, so a dropped key cannot take effect again. If the table has no room, it raises that number
-//! itself; a slow write that the writer has admitted before still takes effect. Idempotency keys are texts, and a
-//! forgotten text cannot be told from a new one. They are therefore kept for at least
-//! [`CLIENT_KEY_AGE_MS_MIN`]: the table never drops a younger one, and while it is full of those, the writer refuses
-//! new ones. Writes that have only a forwarding key are never refused for that.
+//! **Eviction.** Forwarding keys are sequence numbers. Each carries a watermark below which all of that
+//! node's keys are resolved. Keys below the watermark are evicted and late writes that use them are rejected,
+//! so an evicted key cannot take effect again. A full table raises the watermark itself; a slow write that
+//! was already admitted still takes effect. Idempotency keys are strings, so an evicted key is
+//! indistinguishable from a new one. They are therefore retained for at least [`CLIENT_KEY_AGE_MS_MIN`], and
+//! the writer rejects new ones while the table is full of unexpired keys. This never affects writes that have
+//! only a forwarding key.
 //!
-//! An idempotency key belongs to its user ([`owned_key`]), so nobody can take or probe the key of another.
+//! Idempotency keys are scoped to their user ([`owned_key`]), so users cannot claim or probe each other's
+//! keys.
 //!
 //! [`CLIENT_KEY_AGE_MS_MIN`]: crate::limits::CLIENT_KEY_AGE_MS_MIN
 
@@ -50,14 +50,14 @@ use crate::limits::ANSWERS_BYTES_MAX;
 
 pub use self::table::{AppliedTransaction, ForwardKeyStatus, KeyTable};
 
-/// A key that a member has drawn for one write that it forwards.
+/// A key that a member allocates for one forwarded write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct ForwardKey {
     /// The id of that member.
     pub node: u64,
-    /// The incarnation of that member. A later process has a larger one.
+    /// The member's incarnation, which increases with each restart.
     pub incarnation: u64,
-    /// The number of the key among those of this incarnation.
+    /// The sequence number within this incarnation.
     pub sequence: u64,
     /// All keys of this incarnation below this number are resolved. The forwarding node will not ask for them
     /// again.
@@ -83,8 +83,8 @@ impl ForwardKey {
     }
 }
 
-/// Returns the text under which the log knows the idempotency key of a user. It has a hash in place of the user's
-/// id, which can have any length. Without authentication there is no user, and the text is the key.
+/// Returns the user-scoped form of an idempotency key, as stored in the log. The user id is hashed because
+/// its length is unbounded. Without authentication, the key is used as is.
 pub fn owned_key(user: Option<&str>, key: &Arc<str>) -> Arc<str> {
     let Some(user) = user else { return Arc::clone(key) };
     let hash = ring::digest::digest(&ring::digest::SHA256, user.as_bytes());
@@ -105,7 +105,7 @@ impl TransactionKeys {
     }
 }
 
-/// What an entry says of a transaction that has keys.
+/// The key metadata that a log entry stores for a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Keyed {
     pub keys: TransactionKeys,
@@ -114,9 +114,9 @@ pub struct Keyed {
     pub is_abandoned: bool,
     /// The time on the leader's clock, in milliseconds since the epoch. 0 without an idempotency key.
     pub stamp_ms: u64,
-    /// The size of the table that the leader allows. It is in the log so that all members forget the same keys.
+    /// The leader's table size limit, logged so that all members evict the same keys.
     pub table_bytes_max: u32,
-    /// What the client was or is told (`crate::answer`).
+    /// The encoded results (`crate::answer`).
     pub answers: Arc<[u8]>,
 }
 

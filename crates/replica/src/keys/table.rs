@@ -1,7 +1,6 @@
 //! The table of the keys of applied transactions. It is part of the replicated state and of snapshots.
 //!
-//! Every limit of the table is applied by transaction numbers and by what the log contains. So all nodes
-//! forget the same keys, and the table is the same on each of them.
+//! Eviction depends only on transaction numbers and log contents, so the table is identical on all nodes.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -17,37 +16,34 @@ use crate::limits::{
     CLIENT_KEY_AGE_MS_MIN, CLIENT_KEYS_MAX, FORWARD_KEYS_BYTES_MAX, FORWARD_KEYS_MAX, FORWARDING_NODES_MAX,
 };
 
-/// The memory that a key takes besides its text and its answers, roughly.
+/// The approximate overhead per key, excluding the string and its results.
 const KEY_BYTES: usize = 128;
 
 /// The transaction that was applied with a key.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct AppliedTransaction {
-    /// The log index at which it was applied.
     pub index: LogIndex,
-    /// Its transaction number.
     pub number: u64,
     /// See `Keyed::is_abandoned`.
     pub is_abandoned: bool,
-    /// What its client was told (`crate::answer`).
+    /// The encoded results (`crate::answer`).
     pub answers: Arc<[u8]>,
 }
 
-/// What the table knows of a forwarding key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ForwardKeyStatus {
     /// No transaction with this key was applied.
     New,
     Applied(AppliedTransaction),
-    /// The forwarding node has resolved the key, or was started again, or the table had no room for the key. No
-    /// write may take effect under such a key, and whether one did is not known.
+    /// The key was resolved, belongs to an earlier incarnation, or was evicted. No write may take effect
+    /// under it, and whether one did is unknown.
     Stale,
 }
 
 /// The keys of one forwarding node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 struct Forwarding {
-    /// The newest incarnation that the log knows. Keys of older ones are stale.
+    /// The latest incarnation in the log. Keys from earlier ones are stale.
     incarnation: u64,
     /// Keys below this number are not kept.
     resolved_below: u64,
@@ -73,7 +69,7 @@ struct ClientApplied {
 pub struct KeyTable {
     forwarding: BTreeMap<u64, Forwarding>,
     clients: OrdMap<Arc<str>, ClientApplied>,
-    /// The idempotency keys by transaction number, which means by age.
+    /// The idempotency keys by transaction number, oldest first.
     by_age: OrdMap<u64, Arc<str>>,
     client_bytes: usize,
 }
@@ -140,8 +136,8 @@ impl KeyTable {
         }
         let now_ms = client.stamp_ms;
         self.insert_client(key, client);
-        // The writer cannot know the size of an answer before the statement has run, and admits several at a time. So
-        // the table may go somewhat beyond its limits, but it never drops a key early.
+        // The writer admits several statements before knowing their result sizes, so the table may slightly
+        // exceed its limits. It never evicts a key early.
         while (self.clients.len() > CLIENT_KEYS_MAX || self.client_bytes > bytes_max)
             && !self.is_oldest_young(now_ms)
             && let Some((number, oldest)) = self.by_age.get_min().cloned()
@@ -153,7 +149,6 @@ impl KeyTable {
         }
     }
 
-    /// Returns what the table knows of a forwarding key.
     pub fn forward(&self, key: &ForwardKey) -> ForwardKeyStatus {
         let Some(forwarding) = self.forwarding.get(&key.node) else { return ForwardKeyStatus::New };
         if key.incarnation != forwarding.incarnation {
@@ -175,8 +170,8 @@ impl KeyTable {
         self.clients.get(key).map(|client| &client.applied)
     }
 
-    /// Returns true if the table has reached a limit and may not drop its oldest idempotency key yet. `more` other
-    /// keys with `more_bytes` of answers are counted as well: they are on the writer's head and not in the table yet.
+    /// Returns whether the table is at a limit and cannot evict its oldest idempotency key yet. `more` and
+    /// `more_bytes` account for keys and results that are still on the writer's head.
     pub fn is_full(&self, more: usize, more_bytes: usize, bytes_max: usize, now_ms: u64) -> bool {
         let count = self.clients.len() + more;
         let bytes = self.client_bytes + more_bytes + more * KEY_BYTES;
@@ -189,7 +184,7 @@ impl KeyTable {
         oldest.is_some_and(|client| now_ms.saturating_sub(client.stamp_ms) < CLIENT_KEY_AGE_MS_MIN)
     }
 
-    /// Returns the newest incarnation of a forwarding node that the log knows, or 0 if it knows none.
+    /// Returns a forwarding node's latest logged incarnation, or 0 if there is none.
     pub fn incarnation(&self, node: u64) -> u64 {
         self.forwarding.get(&node).map_or(0, |forwarding| forwarding.incarnation)
     }
@@ -217,12 +212,12 @@ impl Forwarding {
 // ---------------------------------------------------------------------------------------------- in snapshots
 
 impl KeyTable {
-    /// Writes the table as a snapshot holds it (`docs/format/snapshot_state.md`).
+    /// Writes the table in snapshot format (`docs/format/snapshot_state.md`).
     pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         write_block(&(&self.forwarding, self.clients.iter().collect::<Vec<_>>()), out)
     }
 
-    /// Reads what [`Self::write`] has written, and checks its CRC.
+    /// Reads the output of [`Self::write`] and verifies its CRC.
     pub fn read(input: &mut dyn Read) -> io::Result<Self> {
         let (forwarding, clients): (_, Vec<_>) = read_block(input, "the key table", usize::MAX)?;
         let mut table = Self { forwarding, ..Self::default() };

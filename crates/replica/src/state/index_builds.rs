@@ -9,7 +9,7 @@ use crate::limits::BUILD_POLL_INTERVAL;
 
 /// The index of a constraint may exceed this by one, because writes would wait for it after a failover.
 const CONCURRENT_BUILDS_MAX: usize = 2;
-/// A build that does not converge lets others pass.
+/// A build that does not converge yields to other builds.
 const ROUNDS_PER_TURN: usize = 4;
 
 /// Each token exists while a round for its index is queued or running.
@@ -28,12 +28,12 @@ impl ReplicaState {
         let ended = old.view.populations().filter(|(id, _)| !view.is_populating(*id));
         ended.for_each(|(_, build)| build.set_scheduled(false));
         self.start_rounds(&view, &mut running);
-        // Freeing the old view can take long.
+        // Freeing the old view can be slow.
         drop(running);
     }
 
-    /// As long as the result exists, no index becomes ready that lags far behind the writer's next head. The writer would have to
-    /// catch up for it.
+    /// While the returned guard lives, an index that lags far behind the writer's next head cannot become
+    /// ready. Otherwise the writer would have to catch it up.
     pub(crate) fn announce(&self, next_head: &Draft) -> Option<Arc<View>> {
         let view = next_head.populations().next().map(|_| Arc::new(next_head.view()))?;
         *self.upcoming.lock() = Arc::downgrade(&view);
@@ -44,7 +44,7 @@ impl ReplicaState {
         running.retain(|(_, token)| token.strong_count() > 0);
         let mut idle: Vec<_> =
             view.populations().filter(|(id, _)| running.iter().all(|(other, _)| other != id)).collect();
-        // The round that has made one ready is about to publish it.
+        // A ready index is about to be published by the round that built it.
         idle.retain(|(id, _)| view.ready_indexes().all(|ready| ready != *id));
         idle.sort_by_cached_key(|(_, build)| build.rounds() / ROUNDS_PER_TURN);
         for (id, build) in idle {

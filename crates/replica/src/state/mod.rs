@@ -1,8 +1,8 @@
 //! The state that the state machine shares with the writer and the sessions.
 //!
-//! The state machine publishes the newest applied view, the record of what became of proposals, and the keys
-//! of applied transactions. In the other direction, the leader's writer hands over the views that it has
-//! already built ([`PreparedView`]).
+//! The state machine publishes the newest applied view, proposal outcomes, and the keys of applied
+//! transactions. In the other direction, the leader's writer hands over the views that it has already built
+//! ([`PreparedView`]).
 
 mod index_builds;
 mod vector_builds;
@@ -41,20 +41,21 @@ pub struct Published {
     pub is_closed: bool,
 }
 
-/// The log index and the leader of the view on which a result rests.
+/// The log index and the leader of the view that a result is based on.
 #[derive(Clone, Copy, Debug)]
 pub struct ReadPosition {
     pub index: LogIndex,
     pub leader: Option<Leadership>,
-    /// Every write that was acknowledged longer ago than this is in the view. None if the read did not ask for that.
+    /// The view includes every write acknowledged more than this long ago. None unless the read requested a
+    /// bound.
     pub staleness: Option<Duration>,
-    /// Whether a majority has confirmed that nothing is missing, although the client only asked for a lease.
+    /// Whether a quorum confirmed the read, although the client only requested a lease.
     pub is_confirmed: bool,
 }
 
 impl Published {
-    /// Returns the index that must be applied for a read that needs `asked`. While a snapshot is loaded there is no graph to
-    /// read, so that is a later one than this.
+    /// Returns the index to wait for before reading at `asked`. While a snapshot is loading there is no
+    /// readable graph, so the result is past the current index.
     pub fn needed_for(&self, asked: LogIndex) -> LogIndex {
         if self.view.is_outline() { asked.max(self.index + 1) } else { asked }
     }
@@ -64,30 +65,26 @@ impl Published {
     }
 }
 
-/// The transactions of one epoch of a writer that were applied.
+/// The applied transactions of one writer epoch.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct AppliedRange {
     pub epoch: WriterEpoch,
-    /// The number of the first of these transactions.
     pub first: u64,
-    /// The number of the last of these transactions.
     pub last: u64,
     /// The log index of the entry that carried `last`. All transactions of the range were applied at this
     /// index or before it.
     pub index: LogIndex,
 }
 
-/// The record that shows what became of proposed transactions. It is part of the replicated state and of
-/// snapshots.
+/// Tracks the outcomes of proposed transactions. Part of the replicated state and of snapshots.
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Outcomes {
     /// The leader of the last applied entry.
     pub last_leader: Option<Leadership>,
-    /// The newest epochs of which something was applied, oldest first. At most `EPOCHS_MAX` are kept.
+    /// The latest `EPOCHS_MAX` epochs with applied transactions, oldest first.
     pub ranges: VecDeque<AppliedRange>,
 }
 
-/// What became of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransactionOutcome {
     /// It was applied, at this log index or before it.
@@ -100,7 +97,7 @@ pub enum TransactionOutcome {
 }
 
 impl Outcomes {
-    /// Notes the leader of an entry. Along the committed log, leaders never go back.
+    /// Records an entry's leader. Leader ids are monotonic along the committed log.
     pub fn note_leader(&mut self, leader: Leadership, index: LogIndex) {
         assert!(
             self.last_leader.is_none_or(|last| last <= leader),
@@ -110,7 +107,7 @@ impl Outcomes {
         self.last_leader = Some(leader);
     }
 
-    /// Notes that the transactions of an entry were applied at `index`.
+    /// Records that the transactions of an entry were applied at `index`.
     pub fn note_applied(&mut self, header: &EntryHeader, index: LogIndex) {
         match self.ranges.back_mut() {
             Some(range) if range.epoch == header.epoch => {
@@ -127,14 +124,14 @@ impl Outcomes {
         }
     }
 
-    /// Returns what became of transaction `number` of `epoch`.
+    /// Returns the outcome of transaction `number` of `epoch`.
     pub fn outcome(&self, epoch: WriterEpoch, number: u64) -> TransactionOutcome {
         let applied = self.ranges.iter().find(|r| r.epoch == epoch && (r.first..=r.last).contains(&number));
         match (applied, self.last_leader) {
             (Some(range), _) => TransactionOutcome::Applied(range.index),
             (None, Some(last)) if last > epoch.leader => {
-                // The oldest ranges are dropped first. The range of an epoch that is older than all the
-                // kept ones may be among those.
+                // Ranges are evicted oldest first, so an epoch older than all retained ones may have been
+                // evicted.
                 match self.ranges.front() {
                     Some(oldest) if self.ranges.len() == EPOCHS_MAX && epoch.leader < oldest.epoch.leader => {
                         TransactionOutcome::Open
@@ -167,10 +164,10 @@ pub struct ReplicaState {
     /// Replicated state. Only the state machine changes it, immediately before it publishes the view that
     /// belongs to it.
     pub keys: Mutex<KeyTable>,
-    /// It has every transaction of a view before that is published. Its limit is 0 until somebody sets one.
+    /// Updated before each view is published. Its size limit is 0 until configured.
     pub history: Arc<Mutex<History>>,
     capture_mode: OnceLock<Box<dyn Fn() -> CaptureMode + Send + Sync>>,
-    /// Views of entries that are on their way through the log, oldest first.
+    /// The views of in-flight entries, oldest first.
     prepared: Mutex<VecDeque<PreparedView>>,
     /// The graph's fingerprint after each of the newest entries, oldest first.
     fingerprints: Mutex<VecDeque<(LogIndex, u128)>>,
@@ -188,7 +185,7 @@ impl ReplicaState {
         Self::on(Arc::new(Tokio))
     }
 
-    /// Creates the shared state on a host, whose clock and tasks serve everybody who waits here.
+    /// Creates the shared state. Waiters use the clock and tasks of `host`.
     pub fn on(host: Arc<dyn Host>) -> Arc<Self> {
         Arc::new(Self {
             host,
@@ -213,12 +210,11 @@ impl ReplicaState {
         })
     }
 
-    /// Returns the host whose clock and tasks serve everybody who waits here.
     pub fn host(&self) -> &Arc<dyn Host> {
         &self.host
     }
 
-    /// Returns whether the database takes no writes, because an administrator has decided so. The writer asks before each commit.
+    /// Returns whether an administrator made the database read-only. Checked before each commit.
     pub fn is_read_only(&self) -> bool {
         self.is_read_only.load(Ordering::Relaxed)
     }
@@ -227,18 +223,18 @@ impl ReplicaState {
         self.is_read_only.store(is_read_only, Ordering::Relaxed);
     }
 
-    /// Returns what the change feed should get to know. The writer asks before each commit.
+    /// Returns the change capture mode. Checked before each commit.
     pub fn capture_mode(&self) -> CaptureMode {
         self.capture_mode.get().map_or(CaptureMode::Off, |mode| mode())
     }
 
-    /// Says where the capture mode comes from. It is off without that.
+    /// Sets the source of the capture mode, which defaults to off.
     pub fn follow_capture_mode(&self, mode: impl Fn() -> CaptureMode + Send + Sync + 'static) {
         self.capture_mode.get_or_init(|| Box::new(mode));
     }
 
-    /// Returns what all changes of the graph have allocated on this node so far. An old view keeps no more memory than this number has
-    /// grown by since.
+    /// Returns the cumulative bytes allocated by graph changes on this node. Its growth since a view was
+    /// published bounds the memory that the view pins.
     pub fn allocated_bytes(&self) -> u64 {
         self.allocated_bytes.load(Ordering::Relaxed)
     }
@@ -247,7 +243,7 @@ impl ReplicaState {
         self.allocated_bytes.fetch_add(bytes.try_into().unwrap_or(0), Ordering::Relaxed);
     }
 
-    /// Keeps the HNSW graphs of vector indexes in a directory. Its parent has to exist.
+    /// Persists the HNSW graphs of vector indexes in a directory. Its parent must exist.
     pub fn keep_vector_indexes_in(&self, data: Arc<Directory>, directory: PathBuf) {
         self.vector_files.get_or_init(|| Arc::new(VectorFiles::new(data, directory)));
     }
@@ -256,14 +252,14 @@ impl ReplicaState {
         self.published.load_full()
     }
 
-    /// Reads the published view without cloning its Arc; a clone would make all threads write one shared
-    /// counter.
+    /// Reads the published view without cloning its `Arc`, which avoids contention on the reference count.
     pub fn with_published<T>(&self, look: impl FnOnce(&Published) -> T) -> T {
         look(&self.published.load())
     }
 
-    /// Returns whether the last applied entry is one of this leadership. After a read index, that proves that no other node
-    /// led before. The read index alone does not: a deposed leader gets one too, from its successor.
+    /// Returns whether the last applied entry belongs to this leadership. After a read index, this proves
+    /// that the leader had not been deposed. The read index alone does not, because a deposed leader can get
+    /// one from its successor.
     pub fn is_led_by(&self, leader: Leadership) -> bool {
         self.with_published(|published| published.leader == Some(leader))
     }
@@ -284,8 +280,8 @@ impl ReplicaState {
         self.changed.subscribe()
     }
 
-    /// Drops the graph of a database that is closed. Idle sessions may keep the database for long, and must not keep its
-    /// graph in memory. Those who wait for an index or an outcome give up at once, because nothing is applied here any more.
+    /// Drops the graph of a closed database, so that idle sessions do not pin it in memory. Waits for an
+    /// index or outcome return immediately, since nothing more will be applied.
     pub fn close(self: &Arc<Self>) {
         let (index, leader) = self.with_published(|published| (published.index, published.leader));
         self.clear_prepared();
@@ -314,7 +310,8 @@ impl ReplicaState {
         matches!(ended.await, Some(Ok(now)) if now >= index)
     }
 
-    /// Waits until a view with transaction `number` is published, the database is closed, or `timeout` is over.
+    /// Waits until a view with transaction `number` is published, the database is closed, or `timeout`
+    /// expires.
     pub async fn wait_for_transaction(&self, number: u64, timeout: Duration) {
         let is_over =
             |published: &Published| published.view.transaction_number() >= number || published.is_closed;
@@ -322,8 +319,7 @@ impl ReplicaState {
         within(&*self.host, timeout, changed.wait_for(|_| self.with_published(is_over))).await;
     }
 
-    /// Waits until it is certain what became of a transaction. Returns `Open` if that is not known within
-    /// `timeout`.
+    /// Waits for a transaction's outcome. Returns `Open` if it is still unknown after `timeout`.
     pub async fn resolve(&self, epoch: WriterEpoch, number: u64, timeout: Duration) -> TransactionOutcome {
         let mut changed = self.changed.subscribe();
         let search = async {
@@ -341,7 +337,7 @@ impl ReplicaState {
         within(&*self.host, timeout, search).await.unwrap_or(TransactionOutcome::Open)
     }
 
-    /// Keeps the fingerprint that the graph had after each of these entries.
+    /// Records the graph fingerprint after each of these entries.
     pub fn note_fingerprints(&self, newest: &[(LogIndex, u128)]) {
         let mut kept = self.fingerprints.lock();
         kept.extend(newest);
@@ -350,7 +346,7 @@ impl ReplicaState {
     }
 
     /// Returns the fingerprints after the newest entries, oldest first. If the lists of two nodes overlap,
-    /// the nodes can be compared while writes go on.
+    /// the nodes can be compared without pausing writes.
     pub fn fingerprints(&self) -> Vec<(LogIndex, u128)> {
         self.fingerprints.lock().iter().copied().collect()
     }
@@ -361,13 +357,12 @@ impl ReplicaState {
         kept.binary_search_by_key(&index, |(index, _)| *index).ok().map(|at| kept[at].1)
     }
 
-    /// Returns what this node knows of a forwarding key. `New` only says that no transaction with the key has been
-    /// applied here yet.
+    /// Returns the local status of a forwarding key. `New` only means that it has not been applied here yet.
     pub fn forward_key(&self, key: &ForwardKey) -> ForwardKeyStatus {
         self.keys.lock().forward(key)
     }
 
-    /// Keeps the view of an entry. The writer calls this before it proposes the entry.
+    /// Stores the view of an entry. The writer calls this before it proposes the entry.
     pub fn prepare(&self, prepared: PreparedView) {
         let mut queue = self.prepared.lock();
         if queue.len() >= PREPARED_MAX {

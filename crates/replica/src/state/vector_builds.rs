@@ -10,10 +10,10 @@ use samyama_graph::vector::{BuildProgress, HnswBuilder};
 use super::vector_files::VectorFiles;
 use crate::host::Host;
 
-/// How long a builder that has caught up waits for further writes, so that it takes many of them in one step.
+/// How long a caught-up builder waits in order to batch further writes.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Makes the HNSW graphs follow a committed view. Does not wait for them.
+/// Starts updating the HNSW graphs to a committed view, without waiting.
 pub(super) fn follow(host: &dyn Host, view: &View, files: Option<&Arc<VectorFiles>>) {
     files.inspect(|files| files.remove_dropped(view));
     for builder in view.request_vector_builds() {

@@ -1,6 +1,7 @@
-//! Keeps the HNSW graphs of a database in files, so that a start need not build them again (`docs/format/vector_cache.md`).
+//! Persists a database's HNSW graphs to avoid rebuilding them at startup (`docs/format/vector_cache.md`).
 //!
-//! The files are a cache. One that is missing, damaged or old costs only time, so errors are logged and nothing is flushed.
+//! The files are a cache. One that is missing, corrupt or stale costs only time, so errors are logged and
+//! nothing is flushed.
 
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
@@ -40,7 +41,7 @@ impl VectorFiles {
         self.directory.join(format!("{index}-{dimensions}.hnsw"))
     }
 
-    /// Gives the saved graph to a builder that has none.
+    /// Loads the saved graph into an empty builder.
     pub(super) fn load(&self, builder: &mut HnswBuilder) {
         if builder.unbuilt_at().is_some()
             && let Err(error) = self.read(builder)
@@ -73,7 +74,7 @@ impl VectorFiles {
         let bytes = sealed(MAGIC, VERSION, &[&transaction.to_le_bytes()[..], &links].concat());
         let (path, unfinished) = (self.path(builder), self.path(builder).with_extension("tmp"));
         let write = || {
-            // The directory of a dropped database is not created again.
+            // Do not recreate the directory of a dropped database.
             if file_system(&self.data.create_directory(&self.directory)?)
                 .is_some_and(|disk| disk.free_bytes < RESERVED_BYTES + bytes.len() as u64)
             {

@@ -1,4 +1,4 @@
-//! Tells from the bytes of a log entry how it must be treated, without applying it.
+//! Classifies log entries without applying them.
 
 use std::cell::LazyCell;
 
@@ -9,12 +9,12 @@ use samyama_raft::CommittedEntry;
 use crate::entry::{BodyReader, Entry, EntryPiece, checksum_of};
 use crate::state::ReplicaState;
 
-/// A batch of entries that is larger than this is not quick. These are about a thousand effects.
+/// The maximum size of a batch that counts as quick to apply: about a thousand effects.
 const QUICK_BYTES_MAX: usize = 32 << 10;
 /// A deletion reads all properties of its entity.
 const QUICK_DELETIONS_MAX: usize = 128;
 
-/// Returns whether one of the effects of an entry in one piece fulfils `is_wanted`.
+/// Returns whether any effect of a single-part entry matches `is_wanted`.
 fn has_effect(entry: &Entry, mut is_wanted: impl FnMut(&Effect) -> bool) -> bool {
     let mut is_found = false;
     let read = BodyReader::new(&entry.header, false).feed(&entry.body, &mut |piece| {
@@ -23,17 +23,18 @@ fn has_effect(entry: &Entry, mut is_wanted: impl FnMut(&Effect) -> bool) -> bool
     read.is_ok() && is_found
 }
 
-/// Returns whether an entry of `system` drops something, as DROP DATABASE does, and so is accepted although the disk is full.
+/// Returns whether an entry of `system` drops something, as DROP DATABASE does, and so is accepted even if
+/// the disk is full.
 pub(crate) fn frees_space(payload: &Bytes) -> bool {
     let drops = |effect: &Effect| matches!(effect, Effect::DeleteNode { .. });
     payload.len() <= QUICK_BYTES_MAX
         && Entry::parse(payload).is_ok_and(|entry| entry.header.parts == 1 && has_effect(&entry, drops))
 }
 
-/// Returns whether the time to apply entries to `view` is bounded by their size, and that is small.
+/// Returns whether the entries are small and can be applied to `view` in time proportional to their size.
 ///
-/// It is not if they change the schema, which builds or frees an index, or if the graph makes small effects expensive.
-/// `uses_prepared` tells whether the views of the writer are taken as they are.
+/// This is false if they change the schema, which builds or frees an index, or if the graph makes small
+/// effects expensive. `uses_prepared` indicates whether the writer's prepared views are used.
 pub(crate) fn is_quick(
     entries: &[CommittedEntry],
     view: &View,

@@ -8,10 +8,10 @@
 //! The fence: an entry is ignored if the leader that computed it is not the leader in its log id, or if its
 //! first transaction number is not the next one.
 //!
-//! A large entry comes in parts. The state machine keeps them ([`PartialEntry`]) and applies each of them when it
-//! comes, to a draft that nobody sees, so that no single part takes long. The last part makes that draft the
-//! new view. The parts collected so far are discarded when something else than the next part comes: another
-//! entry that passes the fence, a part after a missing one, or any entry of another leader.
+//! A large entry arrives in parts. The state machine buffers them ([`PartialEntry`]) and applies each on
+//! arrival to a private draft, which keeps every step short. The last part publishes the draft. Buffered
+//! parts are discarded if the sequence is broken by another entry that passes the fence, a missing part, or
+//! any entry from another leader.
 
 pub(crate) mod entry_kinds;
 pub(crate) mod snapshot;
@@ -60,7 +60,7 @@ pub struct Machine {
     catalog: Option<Arc<SharedCatalog>>,
 }
 
-/// The result of applying the first ones of [`SnapshotState::parts`].
+/// The result of applying a prefix of [`SnapshotState::parts`].
 struct Gathering {
     reader: BodyReader,
     draft: Box<Draft>,
@@ -95,7 +95,7 @@ impl Machine {
         Self { catalog: Some(catalog), ..self }
     }
 
-    /// Lets a new database begin with this graph, if there is one.
+    /// Sets the initial graph of a new database, if any.
     #[must_use]
     pub fn with_seed(mut self, seed: Option<View>) -> Self {
         if let Some(view) = seed {
@@ -111,8 +111,8 @@ impl Machine {
         &self.state.view
     }
 
-    /// Goes back to the published state after a panic, as if the entry had never been proposed. This is only
-    /// for a database without a log; with a log such a panic ends the node.
+    /// Reverts to the published state after a panic, discarding the entry. Only for in-memory databases; with
+    /// a log, such a panic stops the node.
     pub fn go_back(&mut self, id: PanicId) {
         if self.is_publishing {
             // Other threads may already have seen a part of the change.
@@ -149,7 +149,7 @@ impl Machine {
     fn apply_entry(&mut self, work: &mut ApplyWork, entry: &CommittedEntry) -> Applied {
         self.state.outcomes.note_leader(entry.leader, entry.index);
         if self.state.parts.as_ref().is_some_and(|parts| parts.header.epoch.leader != entry.leader) {
-            // The leader that proposed these parts has lost its leadership, so the other parts cannot come.
+            // The leader that proposed these parts was deposed, so the rest will never arrive.
             self.drop_parts();
         }
         if entry.payload.is_empty() {
@@ -184,7 +184,7 @@ impl Machine {
         Applied::Done
     }
 
-    /// Applies an entry that came in one piece.
+    /// Applies a single-part entry.
     fn apply_whole(&mut self, work: &mut ApplyWork, index: LogIndex, entry: &Entry, prepared: Option<View>) {
         let header = entry.header;
         let reads_effects = prepared.is_none() || self.verify;
@@ -204,13 +204,12 @@ impl Machine {
 
     fn record(&mut self, index: LogIndex, header: &EntryHeader, bodies: &[Bytes]) {
         let bytes_max = self.replica.history.lock().part_bytes_max();
-        // The history has a limit of its own, so its memory is not among what old views may keep.
+        // The history has its own limit and does not count toward memory pinned by old views.
         let records = untracked(|| EntryRecords::of(header, bodies, bytes_max));
         self.records.push(records.unwrap_or_else(|error| unreadable(index, &error)));
     }
 
-    /// Replaces `work` by the view that the writer has built, if there is one, and notes that the entry was
-    /// applied.
+    /// Replaces `work` with the writer's prepared view, if any, and records the entry as applied.
     fn take_over(
         &mut self,
         work: &mut ApplyWork,
@@ -244,8 +243,7 @@ impl Machine {
         self.gathering = None;
     }
 
-    /// Keeps a part. Returns false if it is not the part that has to come next. The entry that it belongs to
-    /// can then never be completed.
+    /// Buffers a part. Returns false if it is out of sequence, in which case its entry can never complete.
     fn collect(&mut self, entry: Entry) -> bool {
         if entry.part == 0 {
             self.drop_parts();
@@ -266,7 +264,7 @@ impl Machine {
         self.state.parts.as_ref().is_some_and(|parts| parts.bodies.len() == parts.header.parts as usize)
     }
 
-    /// Applies the parts that have been collected and not applied yet, to a draft that nobody sees.
+    /// Applies the pending buffered parts to a private draft.
     fn gather(&mut self, work: &ApplyWork, index: LogIndex) {
         let Some(parts) = &self.state.parts else { return };
         let gathering = self.gathering.get_or_insert_with(|| Gathering {
@@ -284,7 +282,7 @@ impl Machine {
         }
     }
 
-    /// Applies an entry whose last part has come.
+    /// Applies an entry whose last part has arrived.
     fn apply_parts(&mut self, work: &mut ApplyWork, index: LogIndex, prepared: Option<View>) {
         if prepared.is_none() || self.verify {
             self.gather(work, index);
@@ -365,7 +363,7 @@ impl ApplyWork {
         }
     }
 
-    /// Returns the draft. If this is a view, it becomes a draft on top of that view first.
+    /// Returns the draft, first creating one from the view if needed.
     fn draft(&mut self) -> &mut Draft {
         if let ApplyWork::View(view) = self {
             *self = ApplyWork::Draft(Box::new(Draft::new(view)));
@@ -376,7 +374,7 @@ impl ApplyWork {
         }
     }
 
-    /// Returns a new draft with the same graph. This one stays as it is.
+    /// Returns an independent draft of the same graph.
     fn copy(&self) -> Draft {
         match self {
             ApplyWork::View(view) => Draft::new(view),
@@ -424,7 +422,8 @@ impl StateMachine for Machine {
 
     fn set_recovering(&mut self, is_recovering: bool) {
         self.is_recovering = is_recovering;
-        // A starting node builds the indexes that the log has left, like those of its snapshot. They may have been online for days.
+        // At startup, build the indexes created by the log as well as those in the snapshot. They may have
+        // been online for days.
         let view = std::mem::take(&mut self.state.view);
         view.populations().for_each(|(_, build)| build.set_ready(&view));
         self.state.view = view.with_ready_indexes();
@@ -491,7 +490,7 @@ impl StateMachine for Machine {
         self.replica.note_fingerprints(&[(last.unwrap_or(0), self.state.view.fingerprint())]);
         self.gathering = None;
         *self.replica.keys.lock() = keys;
-        // The old one is freed without the lock.
+        // Free the old history outside the lock.
         let _replaced = self.replica.history.lock().replace(history);
         self.replica.clear_prepared();
         self.publish();

@@ -1,6 +1,5 @@
-//! The content of a snapshot: first what the log determines besides the graph, then the graph in its own
-//! format (`docs/format/snapshot_state.md`). The log index and the membership that belong to it are stored
-//! around it, by `crates/raft`.
+//! The snapshot body: the non-graph replicated state, followed by the graph
+//! (`docs/format/snapshot_state.md`). `crates/raft` wraps it with the log index and membership.
 
 use std::io::{self, Read, Write};
 
@@ -20,32 +19,30 @@ const VERSION: u8 = 4;
 /// A part of an entry, with its length, is the largest block before the keys.
 const BLOCK_BYTES_MAX: usize = PART_BYTES_MAX + 4;
 
-/// Everything that the log determines, except for the keys and the history, which live in [`crate::state::ReplicaState`].
+/// The replicated state, except for the keys and the history, which live in [`crate::state::ReplicaState`].
 #[derive(Clone, Default)]
 pub struct SnapshotState {
     pub view: View,
     /// The index of the last entry applied. None if there is none, because index 0 may be an entry.
     pub applied: Option<LogIndex>,
     pub outcomes: Outcomes,
-    /// The parts so far of a large entry whose last part has not come yet.
+    /// The buffered parts of an incomplete large entry.
     pub parts: Option<PartialEntry>,
 }
 
-/// The first parts of a large entry, as the log has them.
+/// The leading parts of a large entry, in log format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartialEntry {
     pub header: EntryHeader,
     pub bodies: Vec<Bytes>,
 }
 
-/// The content of a snapshot.
 pub struct Content {
     pub state: SnapshotState,
     pub keys: KeyTable,
     pub history: History,
 }
 
-/// Writes the content of a snapshot.
 pub fn write(content: &Content, out: &mut dyn Write) -> io::Result<()> {
     let Content { state, keys, history } = content;
     out.write_all(&to_borsh(&(MAGIC, VERSION)))?;
@@ -57,12 +54,12 @@ pub fn write(content: &Content, out: &mut dyn Write) -> io::Result<()> {
     samyama_graph::write_snapshot(&state.view, out)
 }
 
-/// Reads what [`write`] has written, and checks its CRCs.
+/// Reads the output of [`write`] and verifies its CRCs.
 pub fn read(input: &mut dyn Read) -> io::Result<Content> {
     read_with(input, usize::MAX, samyama_graph::read_snapshot)
 }
 
-/// Checks the CRCs of what [`write`] has written, without building the graph.
+/// Verifies a snapshot's CRCs without building the graph.
 pub fn check(input: &mut dyn Read) -> io::Result<()> {
     read_with(input, 0, |graph| samyama_graph::check_snapshot(graph).map(|()| View::default())).map(drop)
 }

@@ -25,7 +25,7 @@ fn label() -> Vec<Effect> {
     vec![Effect::CreateToken { kind: TokenKind::Label, id: 0, name: Arc::from("L") }]
 }
 
-/// Describes a transaction with a long user name, so that a description is cut too.
+/// Describes a transaction with a long user name, so that the description gets split too.
 fn push(builder: &mut EntryBuilder, effects: &[Effect], keyed: Option<&Keyed>) -> Result<(), usize> {
     let (draft, origin) =
         (&Draft::default(), &Origin { user: Some("u".repeat(40).into()), ..Origin::default() });
@@ -117,8 +117,7 @@ fn what_was_computed_elsewhere_or_out_of_its_chain_changes_nothing() {
     assert_eq!(apply(&mut machine, 1, LEADER, Bytes::new()), Applied::Done, "a leader's first entry");
     assert_eq!(apply(&mut machine, 2, LEADER, entry(EPOCH, 1, &[label(), transaction(0)])), Applied::Done);
     let before = replica.published();
-    // In this order: a gap in the numbers, a number that was used before, and an entry that names another
-    // leader than the log does.
+    // In order: a numbering gap, a reused number, and an entry whose leader differs from its log id.
     assert_eq!(apply(&mut machine, 3, LEADER, entry(EPOCH, 4, &[transaction(1)])), Applied::Fenced);
     assert_eq!(apply(&mut machine, 4, LEADER, entry(EPOCH, 2, &[transaction(1)])), Applied::Fenced);
     assert_eq!(apply(&mut machine, 5, later, entry(EPOCH, 3, &[transaction(1)])), Applied::Fenced);
@@ -157,7 +156,7 @@ fn a_snapshot_carries_the_graph_and_what_became_of_proposals() {
     assert_eq!(here.view.fingerprint(), there.view.fingerprint());
     assert_eq!((there.index, there.leader), (8, Some(LEADER)));
     assert_eq!(restored.outcomes(), replica.outcomes());
-    // Both go on from there in the same way.
+    // Both continue identically.
     let next = committed(9, LEADER, entry(EPOCH, 4, &[transaction(6)]));
     assert_eq!(machine.apply(vec![next.clone()]), other.apply(vec![next]));
     assert_eq!(replica.published().view.fingerprint(), restored.published().view.fingerprint());
@@ -171,8 +170,8 @@ fn a_snapshot_carries_the_graph_and_what_became_of_proposals() {
 
 // ---------------------------------------------------------------------------------------------------- parts
 
-/// Returns the payloads of a large entry, one for each part. Every node has a long text, so that the parts
-/// are cut inside of effects.
+/// Returns the parts of a large entry. Every node has a long string so that parts split in the middle of
+/// effects.
 fn parts(epoch: WriterEpoch, first: u64, nodes: std::ops::Range<u64>) -> Vec<Bytes> {
     let mut builder = EntryBuilder::new(epoch, first);
     let text = Value::from("x".repeat(10_000));
@@ -252,8 +251,7 @@ fn a_change_of_leader_between_parts_discards_them() {
     for at in 1..parts.len() {
         let (before, behind) = parts.split_at(at);
         let before = before.iter().map(|part| (LEADER, part.clone()));
-        // After the new leader's first entry come the other parts under its name, which no real writer would
-        // propose.
+        // The remaining parts follow under the new leader's id, which no real writer would propose.
         let behind = behind.iter().map(|part| (next, part.clone()));
         let again = entry(WriterEpoch { leader: next, opened_at: 9 }, 2, &[transaction(7)]);
         let log = log(before.chain([(next, Bytes::new())]).chain(behind).chain([(next, again)]));
@@ -272,7 +270,7 @@ fn a_part_that_is_missing_ends_the_entry() {
     for missing in 0..parts.len() {
         let rest = parts.iter().enumerate().filter(|(i, _)| *i != missing);
         let rest = rest.map(|(_, part)| (LEADER, part.clone()));
-        // The writer has opened again under the same leader, and uses the number again.
+        // The writer reopened under the same leader and reuses the number.
         let again = entry(reopened, 2, &[transaction(7)]);
         let log = log(rest.chain([(LEADER, again)]));
         let (replica, applied) = run(&log);

@@ -1,4 +1,4 @@
-//! Draws the keys of forwarded writes, and remembers which of them are not resolved yet.
+//! Allocates forwarding keys and tracks the unresolved ones.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,15 +19,14 @@ pub struct KeyAllocator {
 
 #[derive(Default)]
 struct AllocatorState {
-    /// The incarnation of this process, which is larger than that of earlier ones. 0 if it is not chosen yet.
+    /// This process's incarnation, greater than all earlier ones. 0 until chosen.
     incarnation: u64,
-    /// The number of the next key.
     next: u64,
     /// The keys that are not resolved yet.
     open: BTreeSet<u64>,
 }
 
-/// The key of one write. It is dropped, and thereby resolved, when nobody will ask about that write any more.
+/// The key of one write. Dropping it marks the key as resolved.
 pub struct AllocatedKey {
     ring: Arc<KeyAllocator>,
     incarnation: u64,
@@ -39,7 +38,7 @@ impl KeyAllocator {
         Arc::new(Self { node, replica, state: Mutex::default() })
     }
 
-    /// Draws a key that no write has had.
+    /// Allocates a unique key.
     pub fn draw(self: &Arc<Self>) -> AllocatedKey {
         let mut ring = self.state.lock();
         if ring.incarnation == 0 {
@@ -56,8 +55,8 @@ impl KeyAllocator {
         *self.state.lock() = AllocatorState { incarnation: self.incarnation(), ..AllocatorState::default() };
     }
 
-    /// Returns a new incarnation. Usually the clock makes it larger than that of earlier processes. If the
-    /// clock was set back, it is made larger than the one in the log.
+    /// Returns a new incarnation based on the clock. If the clock went backward, it is raised above the
+    /// logged incarnation.
     fn incarnation(&self) -> u64 {
         let known = self.replica.keys.lock().incarnation(self.node);
         (self.replica.host().now_ns() as u64).max(known + 1)
@@ -65,7 +64,7 @@ impl KeyAllocator {
 }
 
 impl AllocatedKey {
-    /// Returns the key as it has to be sent now, with the number below which all keys are resolved.
+    /// Returns the key to send, with the current resolved watermark.
     pub fn key(&self) -> ForwardKey {
         let ring = self.ring.state.lock();
         let resolved_below = match ring.open.first() {
@@ -90,14 +89,13 @@ impl Drop for AllocatedKey {
     }
 }
 
-/// What a forwarding member sends along with a request.
+/// The metadata attached to a forwarded request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ForwardNote {
     pub key: ForwardKey,
-    /// Whether an earlier attempt may still be on its way. This one then puts the key into the log even if it
-    /// changes nothing.
+    /// Whether an earlier attempt may still be in flight. If so, the key is logged even for a no-op.
     pub is_again: bool,
-    /// Used with COMMIT: commit nothing, but make sure that nothing with this key takes effect any more.
+    /// Used with COMMIT: commit nothing, but prevent this key from taking effect later.
     pub resolves: bool,
 }
 
@@ -107,7 +105,7 @@ impl ForwardNote {
         vec![self.key.to_value(), flags].into()
     }
 
-    /// Returns None if `value` is not a forwarding note.
+    /// Returns None if `value` is malformed.
     pub fn from_value(value: &Value) -> Option<Self> {
         let Value::List(parts) = value else { return None };
         let [key, Value::Integer(flags)] = parts.as_slice() else { return None };

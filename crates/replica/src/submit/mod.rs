@@ -1,26 +1,24 @@
-//! Gets a write done exactly once, even if the leader is lost on the way. If that is not possible in time, it
-//! says what is known of the write.
+//! Executes a write exactly once across leader failures. On timeout, reports whether it may have committed.
 //!
-//! Every member takes writes from clients. It asks the node that leads: its own writer, or another member. A
-//! leader can be lost before it answers, and then the write may have taken effect or not. This module has the
-//! only policy for that. It decides what an attempt without an answer means, and what comes next:
+//! Every member accepts writes and submits them to the leader, either locally or by forwarding. If the leader
+//! fails before responding, the outcome is unknown. This module is the single retry policy for failed
+//! attempts:
 //!
-//! | an attempt ended with | that means | what comes next |
+//! | Error | Meaning | Action |
 //! | --- | --- | --- |
-//! | [`AttemptError::NotDone`] | the node does not lead, or was not reached | ask the next leader for a while |
-//! | [`AttemptError::Failed`] | this attempt did nothing, earlier ones may have | resolve the key, tell the client |
-//! | [`AttemptError::KeyStale`] | the log does not take the key | draw another, if nothing was sent under it |
-//! | [`AttemptError::Unknown`] | the node was lost after it was asked | ask the next leader, under the same key |
-//! | [`AttemptError::Final`] | nothing more can be found out | tell the client |
+//! | [`AttemptError::NotDone`] | not the leader, or unreachable | retry on the next leader until timeout |
+//! | [`AttemptError::Failed`] | no effect, but earlier attempts may have one | resolve the key, then report |
+//! | [`AttemptError::KeyStale`] | the key was rejected | allocate another if it was never used |
+//! | [`AttemptError::Unknown`] | the leader was lost mid-request | retry with the same key |
+//! | [`AttemptError::Final`] | not recoverable | report to the client |
 //!
-//! A write has a key (`crate::keys`) from the first time that it is sent to another member. The log applies
-//! one transaction for each key, so asking again is safe. *Resolving* a key finds out what became of it. If
-//! nothing did, the key is put into the log without effects, so that a late attempt cannot take effect any
-//! more.
+//! A write gets a key (`crate::keys`) when it is first forwarded. The log applies at most one transaction per
+//! key, so retries are safe. *Resolving* a key determines its outcome. If it was not applied, the key is
+//! logged without effects to fence off late attempts.
 //!
-//! This module knows nothing of sockets, Bolt or results, and takes time from a [`Host`](crate::host::Host).
-//! So the session (`samyama_session::run`) and the simulator (`crates/sim`) run the same code; each implements
-//! [`Leader`].
+//! This module is independent of sockets, Bolt and results, and takes time from a
+//! [`Host`](crate::host::Host). So the session (`samyama_session::run`) and the simulator (`crates/sim`) run
+//! the same code; each implements [`Leader`].
 
 pub mod key_allocator;
 mod reply;
@@ -41,19 +39,19 @@ use crate::writer::{JobKind, Refusal, Reply, WriterHandle};
 pub use self::reply::{Completion, interpret};
 pub use self::transaction::{Transaction, commit, resume};
 
-/// Why an attempt has no answer. `F` is the failure that a client can be told.
+/// Why an attempt failed. `F` is the client-facing error type.
 #[derive(Debug, PartialEq, Eq)]
 pub enum AttemptError<F> {
-    /// The attempt certainly did nothing, and another node may do it.
+    /// The attempt had no effect and can be retried on another node.
     NotDone,
-    /// The attempt has failed and did nothing. Earlier attempts under the same key may have succeeded, or may
+    /// The attempt failed with no effect. Earlier attempts under the same key may have succeeded, or may
     /// still succeed.
     Failed(F),
-    /// The log does not take the key, because it was resolved or belongs to an earlier process of this node.
+    /// The key was already resolved or belongs to an earlier incarnation of this node.
     KeyStale,
-    /// The node that was asked is lost. The attempt may have succeeded, or may still succeed.
+    /// The leader was lost. The attempt may have succeeded, or may still succeed.
     Unknown,
-    /// The client is told this failure, whatever earlier attempts did.
+    /// Reported to the client regardless of earlier attempts.
     Final(F),
 }
 
@@ -66,15 +64,15 @@ impl<F> From<F> for AttemptError<F> {
 /// Why no further attempt is made.
 #[derive(Debug, PartialEq, Eq)]
 pub enum SubmitError<F> {
-    /// The client is told this failure.
+    /// Reported to the client.
     Failed(F),
-    /// No node has taken the write in time. Nothing was done.
+    /// No node accepted the write in time. It had no effect.
     NotDone,
-    /// The write may have taken effect, or may still do so. It could not be found out in time.
+    /// The outcome could not be determined in time. The write may have committed or may still commit.
     Unknown,
 }
 
-/// What became of the transaction with a key.
+/// The outcome of a keyed transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resolution {
     Applied(LogIndex),
@@ -89,46 +87,46 @@ impl From<&AppliedTransaction> for Resolution {
     }
 }
 
-/// Gives the policy access to the node that leads.
+/// The retry policy's interface to the leader.
 pub trait Leader: Sync {
-    /// The failure that a client can be told.
+    /// The client-facing error type.
     type Failure: Send;
 
-    /// What this node has applied, and its clock.
+    /// The local applied state and clock.
     fn replica(&self) -> &ReplicaState;
 
-    /// Draws the keys of writes that this member sends to others.
+    /// The allocator for forwarding keys.
     fn keys(&self) -> &Arc<KeyAllocator>;
 
-    /// The node that leads, as far as this member knows. It may be this member.
+    /// The known leader, which may be this member.
     fn leader(&self) -> Option<MemberId>;
 
-    /// Waits until leadership changes, but only for a moment.
+    /// Waits briefly for a leadership change.
     fn leader_change(&self) -> impl Future<Output = ()> + Send;
 
-    /// Asks the node that leads to resolve a key. Returns None if it could not be asked or did not answer.
+    /// Asks the leader to resolve a key. Returns None if it is unreachable or does not respond.
     fn resolve(&self, key: ForwardKey) -> impl Future<Output = Option<Resolution>> + Send;
 }
 
-/// What it means if the node that was asked is lost before it has answered.
+/// How to handle losing the leader before it responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Loss {
-    /// The write has a key and can be sent again.
+    /// The write has a key and can be retried.
     AskAgain,
     /// Nothing takes effect before COMMIT, so nothing was done.
     NotDone,
 }
 
-/// A write on its way to the leader, and what is known of its attempts.
+/// The retry state of a write.
 pub struct Submission {
     loss: Loss,
-    /// Drawn when the write is first sent to another member.
+    /// Allocated when the write is first forwarded.
     key: Option<AllocatedKey>,
     /// Whether an attempt under the key may have succeeded.
     may_be_done: bool,
-    /// The time after which an attempt without an answer is the last one. None before the first such attempt.
+    /// The retry deadline, set by the first failed attempt.
     until: Option<Instant>,
-    /// The end of the client's own time limit.
+    /// The client's deadline.
     deadline: Option<Instant>,
 }
 
@@ -137,7 +135,7 @@ impl Submission {
         Self { loss, key: None, may_be_done: false, until: None, deadline }
     }
 
-    /// Begins a write that is a transaction of its own.
+    /// Begins an auto-commit write.
     pub fn once(deadline: Option<Instant>) -> Self {
         Self::new(Loss::AskAgain, deadline)
     }
@@ -147,29 +145,28 @@ impl Submission {
         Self::new(Loss::NotDone, None)
     }
 
-    /// Returns what has to be sent with the write to another member. Draws the key if there is none yet.
+    /// Returns the forwarding metadata, allocating a key if needed.
     pub fn note(&mut self, keys: &Arc<KeyAllocator>) -> ForwardNote {
         let key = self.key.get_or_insert_with(|| keys.draw()).key();
         ForwardNote { key, is_again: self.may_be_done, resolves: false }
     }
 
-    /// Returns the same as [`Submission::note`] if the write was sent to another member before. Returns None
-    /// if it was not, because a write in this node's own writer needs no key.
+    /// Returns the forwarding metadata only if the write was forwarded before. A purely local write needs no
+    /// key.
     pub fn earlier_note(&self) -> Option<ForwardNote> {
         let key = self.key.as_ref()?.key();
         Some(ForwardNote { key, is_again: self.may_be_done, resolves: false })
     }
 
-    /// Notes that the leader has answered. If it is lost later, the next attempts have their full time again.
+    /// Records a response from the leader, which resets the retry deadline.
     pub fn answered(&mut self) {
         self.until = None;
     }
 }
 
-/// Decides what comes after an attempt without an answer. Returns when the write has to be tried again, and
-/// fails if it is given up.
+/// Handles a failed attempt. Returns `Ok` when the write should be retried, and an error otherwise.
 ///
-/// `asked` is the node that was known to lead when the attempt began.
+/// `asked` is the known leader at the start of the attempt.
 pub async fn again<L: Leader>(
     leader: &L,
     submission: &mut Submission,
@@ -187,8 +184,8 @@ pub async fn again<L: Leader>(
                 return Err(SubmitError::Failed(failure));
             };
             match resolve(leader, key, until).await {
-                // An earlier attempt has succeeded. The client must not be told of the failure, because it
-                // would think that the write was not done. The next attempt gets the answer.
+                // An earlier attempt succeeded, so reporting this failure would mislead the client. The retry
+                // replays the stored result.
                 Resolution::Applied(_) => until,
                 Resolution::Never => return Err(SubmitError::Failed(failure)),
                 Resolution::Unknown => return Err(SubmitError::Unknown),
@@ -199,13 +196,13 @@ pub async fn again<L: Leader>(
         }
         (AttemptError::KeyStale, _) if submission.may_be_done => return Err(SubmitError::Unknown),
         (AttemptError::KeyStale, _) => {
-            // The log knows a later incarnation of this node, so the clock was set back.
+            // The log has a later incarnation of this node, so the clock went backward.
             submission.key = None;
             leader.keys().renew();
             *submission.until.get_or_insert(in_time(LEADER_WAIT))
         }
         (AttemptError::Unknown, Loss::AskAgain) => {
-            // The time counts from the first loss, and not from each of them.
+            // The timeout runs from the first loss only.
             let is_first = !std::mem::replace(&mut submission.may_be_done, true);
             let until = submission.until.filter(|_| !is_first).unwrap_or(now + RESOLVE_TIMEOUT);
             *submission.until.insert(until)
@@ -221,7 +218,7 @@ pub async fn again<L: Leader>(
     Ok(())
 }
 
-/// Finds out what became of a key, and makes sure that nothing with this key takes effect later.
+/// Determines a key's outcome and prevents it from taking effect later.
 pub async fn resolve<L: Leader>(leader: &L, drawn: &AllocatedKey, until: Instant) -> Resolution {
     loop {
         let key = drawn.key();
@@ -240,7 +237,7 @@ pub async fn resolve<L: Leader>(leader: &L, drawn: &AllocatedKey, until: Instant
     }
 }
 
-/// Resolves a key in the writer of this node. Returns None if this node does not lead.
+/// Resolves a key on the local writer. Returns None if this node is not the leader.
 pub async fn resolve_here(writer: &WriterHandle, key: ForwardKey) -> Option<Resolution> {
     match writer.run(JobKind::Resolve { key }).await {
         Reply::Answer(_) => Some(Resolution::Never),

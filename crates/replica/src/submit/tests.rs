@@ -1,4 +1,4 @@
-//! Tests the policy in virtual time, with a leader whose answers each test sets.
+//! Tests the retry policy in virtual time against a scripted leader.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::limits::FORWARD_RETRY_PAUSE;
 struct Scripted {
     replica: Arc<ReplicaState>,
     keys: Arc<KeyAllocator>,
-    /// The leader's answers to the next requests to resolve a key.
+    /// The scripted responses to key resolution requests.
     resolves: Mutex<VecDeque<Option<Resolution>>>,
 }
 
@@ -48,7 +48,7 @@ impl Leader for Scripted {
     }
 }
 
-/// Repeats an attempt without an answer until it is given up. Returns why, and after how long.
+/// Retries a failing attempt until the policy stops. Returns the error and the elapsed time.
 async fn until_given_up(
     leader: &Scripted,
     submission: &mut Submission,
@@ -82,7 +82,7 @@ async fn a_write_whose_leader_is_lost_is_sent_again_under_its_key() {
     assert_eq!((second.key, second.is_again), (first.key, true));
     let (given_up, after) = until_given_up(&leader, &mut submission, || AttemptError::NotDone).await;
     assert_eq!(given_up, SubmitError::Unknown, "the lost attempt may have succeeded");
-    // The time counts from the loss, a moment before this measurement began.
+    // The timeout started at the loss, just before this measurement.
     assert!((RESOLVE_TIMEOUT - LEADER_WAIT..RESOLVE_TIMEOUT * 2).contains(&after), "{after:?}");
 }
 
@@ -124,7 +124,7 @@ async fn a_stale_key_is_replaced_only_before_anything_was_sent_under_it() {
     );
 }
 
-/// A transaction for which the test sets how each COMMIT ends.
+/// A transaction with scripted COMMIT outcomes.
 struct Payment {
     leader: Scripted,
     commits: VecDeque<Result<LogIndex, AttemptError<&'static str>>>,

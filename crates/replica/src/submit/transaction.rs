@@ -1,8 +1,8 @@
-//! Commits an explicit transaction that is open on another member, or runs it again if its leader is lost.
+//! Commits a forwarded explicit transaction, replaying it if the leader is lost.
 //!
-//! Such a transaction is lost together with its leader, and nothing of it was committed unless COMMIT was
-//! sent. This member knows its statements and what the client was told of them. So it can run them again on
-//! the next leader and compare. If the answers are the same, the client notices nothing.
+//! The transaction is lost with its leader and cannot have committed unless COMMIT was sent. This member
+//! records its statements and results, so it can replay them on the next leader. If the results match, the
+//! failover is transparent to the client.
 
 use std::future::Future;
 use std::time::Instant;
@@ -21,13 +21,13 @@ pub trait Transaction: Leader + Send {
         note: ForwardNote,
     ) -> impl Future<Output = Result<LogIndex, AttemptError<Self::Failure>>> + Send;
 
-    /// Runs all statements again on the node that leads now. Fails with [`AttemptError::Final`] if an answer differs
-    /// from the one that the client was told.
+    /// Replays all statements on the current leader. Fails with [`AttemptError::Final`] if a result differs
+    /// from what the client received.
     fn run_again(&mut self) -> impl Future<Output = Result<(), AttemptError<Self::Failure>>> + Send;
 }
 
-/// Commits a transaction. If its leader is lost and it was certainly not committed, it runs again on the next
-/// leader and is committed there.
+/// Commits a transaction. If the leader is lost and it definitely did not commit, replays and commits it on
+/// the next leader.
 pub async fn commit<T: Transaction>(transaction: &mut T) -> Result<LogIndex, SubmitError<T::Failure>> {
     let until = transaction.replica().host().now() + RESOLVE_TIMEOUT;
     loop {
@@ -53,10 +53,10 @@ pub async fn commit<T: Transaction>(transaction: &mut T) -> Result<LogIndex, Sub
     }
 }
 
-/// Runs a transaction again after a statement of it got no answer, so that the caller can repeat that statement.
+/// Replays a transaction after a statement got no response, so that the caller can retry the statement.
 ///
-/// `until` is None before the first attempt of the statement. It ends the attempts on a node that seems to lead and
-/// accepts the transaction, but refuses this statement every time.
+/// `until` is None before the first attempt. It bounds retries against an apparent leader that accepts the
+/// replay but keeps rejecting this statement.
 pub async fn resume<T: Transaction>(
     transaction: &mut T,
     until: &mut Option<Instant>,
@@ -70,8 +70,7 @@ pub async fn resume<T: Transaction>(
     run_again(transaction).await
 }
 
-/// Runs a transaction again after its leader was lost. The caller must be certain that nothing of it was
-/// committed.
+/// Replays a transaction after losing the leader. The caller must know that it did not commit.
 async fn run_again<T: Transaction>(transaction: &mut T) -> Result<(), SubmitError<T::Failure>> {
     let mut submission = Submission::uncommitted();
     loop {

@@ -1,5 +1,5 @@
-//! Validates reads on the pool, by comparing their snapshot with a recent head. That is needed if the history no longer has the changes
-//! in between, or if testing them would occupy the writer for long.
+//! Validates reads on the pool, by comparing their snapshot with a recent head. That is needed if the history
+//! no longer has the changes in between, or if testing them would occupy the writer for too long.
 
 use samyama_exec::{Conflict, GraphChange, ReadSet, Validator};
 use samyama_graph::{Draft, Graph, View};
@@ -12,7 +12,7 @@ struct ValidationCheckpoint {
     reads: ReadSet,
     validated_until: View,
     conflict: Option<Conflict>,
-    /// The version with which the pool has to compare it next.
+    /// The next version to compare against on the pool.
     target: Option<View>,
     rounds: u32,
 }

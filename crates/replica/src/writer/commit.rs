@@ -1,4 +1,4 @@
-//! Puts the effects of a transaction that has run on its own draft on the head.
+//! Commits a transaction's draft to the head.
 
 use samyama_exec::ReadSet;
 
@@ -31,7 +31,7 @@ impl OpenEpoch {
                 let mut all = transaction.authorizations.iter();
                 all.try_for_each(|one| one.check(Some(self.head.draft()))).map_err(Refusal::Failed)
             }
-            // If the client runs the transaction again, it gets the answer of the one that has the key.
+            // A client retry receives the result of the transaction that holds the key.
             KeyStatus::OnHead | KeyStatus::Applied(_) => Err(Refusal::Outdated(
                 "a concurrent transaction committed with the same key; this one was not committed".into(),
             )),
@@ -121,7 +121,7 @@ impl Core {
     ) {
         let Some(open) = &mut self.open else { return self.requeue(job) };
         if !matches!(open.keys.status(&statement.keys, &self.replica), KeyStatus::New) {
-            // Another transaction has taken its key meanwhile. The job runs again and gets the answer of that one.
+            // Another transaction has claimed the key. The rerun receives that transaction's result.
             self.requeue(job);
         } else if result.effects.is_empty() && !statement.takes_key {
             open.answer(Waiter::new(job, Ok(result)));

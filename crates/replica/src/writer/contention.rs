@@ -1,5 +1,5 @@
-//! Remembers which reads have recently cost a transaction its commit. They take update locks, so that the next transactions
-//! queue instead of aborting.
+//! Tracks reads that recently caused aborts. These reads take update locks so that later transactions queue
+//! instead of aborting.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -10,7 +10,8 @@ use super::transaction::Transaction;
 use crate::engine::WriteResult;
 use crate::limits::{CONTENDED_KINDS_MAX, CONTENDED_PLANS_MAX, SMALL_EFFECTS_MAX};
 
-/// After this many commits in a row that did not change what they had locked, an update lock is shared.
+/// An update lock is downgraded to shared after this many consecutive commits that leave the locked data
+/// unchanged.
 const EXCLUSIVE_COMMITS: u8 = 8;
 
 struct ContendedRead {
@@ -20,7 +21,7 @@ struct ContendedRead {
 
 pub(super) struct Contention {
     window: Duration,
-    /// By the hash of a plan: its reads that lock, and until when.
+    /// The locking reads and their expiry, by plan hash.
     plans: BTreeMap<u64, (Vec<ContendedRead>, Instant)>,
 }
 

@@ -1,4 +1,4 @@
-//! The core of the writer: jobs go in, entries and answers come out, one after the other.
+//! The writer core: processes jobs serially and produces entries and responses.
 //!
 //! It starts no tasks and never waits; `run.rs` gives it a clock, a log and threads. This file has the queue
 //! and the auto-commit writes.
@@ -26,11 +26,10 @@ use crate::keys::{ForwardKey, Keyed, TransactionKeys};
 use crate::limits::{ENTRY_BYTES_TARGET, WRITER_QUEUE_MAX, WRITER_ROWS_MAX, WRITER_WAIT_MAX};
 use crate::state::{Published, ReplicaState};
 
-/// The writer's state.
 pub struct Core {
     pub(super) host: Arc<dyn Host>,
     pub(super) replica: Arc<ReplicaState>,
-    /// None while this node does not lead or is not ready.
+    /// None unless this node is the leader and ready.
     pub open: Option<OpenEpoch>,
     /// Jobs that have not run yet, or have to run again.
     pub queue: VecDeque<Job>,
@@ -41,12 +40,10 @@ pub struct Core {
     pub(super) metrics: Arc<WriterMetrics>,
     /// Whether the task has left its worker thread, and so would not notice a shutdown of the runtime until it yields.
     pub(super) must_yield: bool,
-    /// The number of the next epoch.
     next_generation: u64,
-    /// The id of the next open transaction.
     next_transaction: u64,
-    /// The ids below these were given out in earlier epochs. They are not given again even if their transaction was lost,
-    /// because a projection may still have them.
+    /// Ids below these were allocated in earlier epochs. They are not reused even if their transaction was
+    /// lost, because a projection may still refer to them.
     given_ids: (NodeId, RelationshipId),
 }
 
@@ -77,8 +74,8 @@ impl Core {
         self.next_generation += 1;
     }
 
-    /// Closes the writer: drops the head and everything that rests on it. Jobs that were not proposed go to the
-    /// front of the queue.
+    /// Closes the writer: drops the head and everything that depends on it. Jobs that were not proposed go to
+    /// the front of the queue.
     pub fn close(&mut self) {
         let Some(mut open) = self.open.take() else { return };
         self.replica.clear_prepared();
@@ -93,22 +90,22 @@ impl Core {
         }
     }
 
-    /// Forgets the keys of a job that is applied. They are in the table of applied keys now.
+    /// Removes an applied job's keys, which are now in the key table.
     pub fn applied(&mut self, waiter: &Waiter) {
         if let Some(open) = &mut self.open {
             open.keys.remove(&waiter.keys);
         }
     }
 
-    /// Puts a job back into the queue when the entry for which it has waited is applied.
+    /// Requeues a job once the entry it was waiting for is applied.
     pub fn again(&mut self, waiter: Waiter) {
         if let Some(job) = waiter.into_job() {
             self.queue.push_front(job);
         }
     }
 
-    /// Puts a job at the front of the queue, to run again. A job that stood behind another one is refused
-    /// instead, because the other one may not run again; its session hands it in again.
+    /// Requeues a job at the front. A pipelined job is rejected instead, because its predecessor might not be
+    /// rerun; its session resubmits it.
     pub(super) fn requeue(&mut self, job: Job) {
         if job.is_behind {
             refuse(job, Refusal::Behind);
@@ -117,7 +114,7 @@ impl Core {
         }
     }
 
-    /// Adds a job to the queue, or refuses it if the queue is full.
+    /// Adds a job to the queue, or rejects it if the queue is full.
     pub fn push(&mut self, mut job: Job) {
         if self.queue.len() >= WRITER_QUEUE_MAX {
             return self.give_up(job, Refusal::Overloaded);
@@ -128,7 +125,7 @@ impl Core {
         self.queue.push_back(job);
     }
 
-    /// Takes back a job from the pool. It has waited for its turn before, and would only fall behind again.
+    /// Resumes a job returning from the pool. It skips the queue, where it would only fall behind again.
     pub(super) fn resume(&mut self, job: Job) {
         if self.open.is_some() { self.woken.push_back(job) } else { self.requeue(job) }
     }
@@ -163,10 +160,10 @@ impl Core {
         }
     }
 
-    /// Runs a job and the jobs behind it, each only if the one before it has run to its end here.
+    /// Runs a job and its pipelined successors, stopping at the first that does not complete here.
     ///
-    /// They share an entry, so that all of them take effect or none. When the entry is full or the time slice over, the rest is
-    /// refused and has to be handed in again.
+    /// They share an entry, so they take effect atomically. Once the entry is full or the time slice expires,
+    /// the rest are rejected and must be resubmitted.
     fn run(&mut self, mut job: Job, todo: &mut PendingActions) {
         let mut behind = std::mem::take(&mut job.behind);
         let before = self.open.as_ref().filter(|_| !behind.is_empty()).map(OpenEpoch::waiting);
@@ -186,7 +183,7 @@ impl Core {
         }
     }
 
-    /// Runs one job. Returns true if it has run to its end on the head, so that it waits only for the log.
+    /// Runs one job. Returns true if it completed on the head and only awaits replication.
     fn run_one(&mut self, mut job: Job, todo: &mut PendingActions) -> bool {
         if let Some(refusal) = over(&job, &*self.host) {
             self.give_up(job, refusal);
@@ -216,7 +213,7 @@ impl Core {
         false
     }
 
-    /// Does work for a transaction. If that is heavy, the connections that share this thread do not wait for it.
+    /// Runs work for a transaction. Heavy work does not block the connections sharing this thread.
     pub(super) fn handle(&mut self, is_heavy: bool, work: impl FnOnce(&mut Self)) {
         if !is_heavy {
             return work(self);
@@ -236,8 +233,8 @@ impl Core {
         };
         let Some(statement) = job.statement().cloned() else { return false };
         let id = job.id;
-        // The session may still fail a write that is repeated, for example because its key was used for another statement. So
-        // the jobs behind it do not run yet.
+        // The session may still fail a duplicate, for example if its key was used for a different statement,
+        // so its successors must not run yet.
         let Some(mut job) = open.admit(job, &statement.keys, &self.replica) else {
             self.end(id);
             return false;
@@ -295,8 +292,8 @@ impl Core {
         is_done
     }
 
-    /// Puts a key into the log alone, so that a transaction that arrives with it later finds it taken. If
-    /// there is a transaction with the key already, the job gets the answer of that one.
+    /// Logs a key without effects to fence off late transactions that use it. If the key is already taken,
+    /// the job receives the existing result.
     fn resolve(&mut self, job: Job, key: ForwardKey) {
         let Some(open) = &mut self.open else { return self.requeue(job) };
         let keys = TransactionKeys { forward: Some(key), client: None };
@@ -309,16 +306,14 @@ impl Core {
         }
     }
 
-    /// Ends a transaction, whether it was committed or not. Its lock ends, and the statements that waited
-    /// behind it run again.
+    /// Ends a committed or aborted transaction, releasing its locks and waking their waiters.
     pub fn end(&mut self, transaction: u64) {
         let Some(open) = &mut self.open else { return };
         open.history.forget(transaction);
         self.woken.extend(open.locks.release(transaction));
     }
 
-    /// Refuses queued jobs whose time is up, for which nobody waits, or that have waited too long for their
-    /// turn.
+    /// Rejects queued jobs that timed out, were abandoned or waited too long.
     fn drop_overdue(&mut self, now: Instant) {
         let mut refused = Vec::new();
         for mut job in std::mem::take(&mut self.queue) {
@@ -335,13 +330,13 @@ impl Core {
         }
     }
 
-    /// Refuses a job and ends its transaction, if it has one.
+    /// Rejects a job and ends its transaction, if it has one.
     pub(super) fn give_up(&mut self, job: Job, refusal: Refusal) {
         self.end(job.id);
         refuse(job, refusal);
     }
 
-    /// Ends overdue locks, and drops jobs that have waited too long or for which nobody waits.
+    /// Expires locks and drops overdue or abandoned jobs.
     pub fn tick(&mut self, now: Instant) {
         self.drop_overdue(now);
         self.expire_locks(now);
@@ -364,7 +359,7 @@ pub(super) fn has_many_rows(statement: &Statement) -> bool {
         .any(|(_, value)| matches!(value, Value::List(rows) if rows.get(WRITER_ROWS_MAX).is_some_and(is_row)))
 }
 
-/// Returns why a job must not run any more, or None if it may run.
+/// Returns the reason to abort a job, if any.
 pub(super) fn over(job: &Job, host: &dyn Host) -> Option<Refusal> {
     if job.reply.is_closed() {
         return Some(Refusal::Cancelled);

@@ -21,7 +21,7 @@ use crate::host::Host;
 use crate::keys::{Keyed, TransactionKeys};
 use crate::state::ReplicaState;
 
-/// A job that has run and waits for the log. It is answered when everything on which its result rests is
+/// An executed job awaiting replication. It gets its response once everything its result depends on is
 /// applied.
 pub struct Waiter {
     pub job: Job,
@@ -39,7 +39,7 @@ pub struct Waiter {
     pub transaction: Option<Box<Transaction>>,
 }
 
-/// The lengths of the two lists of jobs that wait for the entry that is being filled.
+/// The lengths of the two waiter lists for the pending entry.
 #[derive(Clone, Copy)]
 pub(super) struct Waiting {
     dependents: usize,
@@ -63,14 +63,13 @@ impl Waiter {
         }
     }
 
-    /// Takes back a job of which nothing has taken effect. Returns the job, to run it again, if no result of
-    /// its transaction has been answered yet. Otherwise refuses it, and the client is told that nothing was
-    /// committed.
+    /// Recovers a job that had no effect. Returns it for a rerun if its transaction has not returned any
+    /// results yet. Otherwise rejects it as not committed.
     pub fn into_job(self) -> Option<Job> {
         let Waiter { mut job, outcome, transaction, .. } = self;
         job.reply.is_proposed = false;
         if job.is_behind {
-            // Its session hands it in again when the jobs before it are done.
+            // Its session resubmits it after its predecessors complete.
             refuse(job, Refusal::Behind);
             return None;
         }
@@ -87,11 +86,10 @@ impl Waiter {
     }
 }
 
-/// Returns those of the jobs that may run again after a panic of the writer.
+/// Returns the jobs that may be rerun after a writer panic.
 ///
-/// The jobs were part of the entry that was being filled, and one of them may have caused the panic. Each may
-/// run once more. A job that comes here for the second time is refused, so that no statement can keep the
-/// writer from its work.
+/// Any job in the pending entry may have caused the panic. Each gets one retry and is rejected after a second
+/// panic, so that no statement can stall the writer.
 pub(super) fn after_panic(waiters: Vec<Waiter>, id: PanicId) -> Vec<Waiter> {
     let mut again = Vec::with_capacity(waiters.len());
     for mut waiter in waiters {
@@ -115,14 +113,12 @@ pub struct PoolRun {
 /// Work that the core leaves to `run.rs`.
 #[derive(Default)]
 pub struct PendingActions {
-    /// Statements that have to run on the pool.
     pub pool: Vec<PoolRun>,
 }
 
-/// One epoch of the writer.
 pub struct OpenEpoch {
     pub head: Head,
-    /// The number of the epoch on this node. Open transactions carry it, to notice that theirs has ended.
+    /// The local epoch counter, which open transactions use to detect that their epoch ended.
     pub generation: u64,
     pub(super) history: History,
     pub(super) locks: Locks,
@@ -130,9 +126,9 @@ pub struct OpenEpoch {
     pub(super) merges: MergeQueue,
     pub(super) context: WriteContext,
     pub(super) keys: KeysOnHead,
-    /// Jobs that wait for the entry that is being filled.
+    /// Jobs waiting for the pending entry.
     pub waiters: Vec<Waiter>,
-    /// Jobs that were done while the entry being filled was empty. They wait for the newest entry in flight.
+    /// Jobs that completed while the pending entry was empty. They wait for the latest in-flight entry.
     pub dependents: Vec<Waiter>,
 }
 
@@ -173,7 +169,7 @@ impl OpenEpoch {
         HeldChanges { set: set.clone(), before: before.view(), after: after.view() }
     }
 
-    /// Keeps a job until everything that it may have seen is applied, and answers it then.
+    /// Defers a job's response until everything it may have read is applied.
     pub(super) fn answer(&mut self, waiter: Waiter) {
         if self.head.batch_is_empty() { self.dependents.push(waiter) } else { self.waiters.push(waiter) }
     }
@@ -183,8 +179,8 @@ impl OpenEpoch {
         Waiting { dependents: self.dependents.len(), waiters: self.waiters.len() }
     }
 
-    /// The jobs that have run since `before` are writes of one session, in their order. Lets those without effects share the
-    /// outcome of the last transaction behind them.
+    /// The jobs run since `before` are one session's pipelined writes. Ties those without effects to the
+    /// outcome of the last transaction that follows them.
     pub(super) fn tie_to_last_transaction(&mut self, before: Waiting) {
         let own = &self.waiters[before.waiters..];
         let Some(last) = own.iter().rposition(|waiter| waiter.number.is_some()) else { return };
@@ -193,8 +189,8 @@ impl OpenEpoch {
         self.waiters[before.waiters..][..count].iter_mut().for_each(|waiter| waiter.followed_by = number);
     }
 
-    /// Returns the job if it may take effect with these keys. Otherwise the job is answered, is refused, or
-    /// has to wait.
+    /// Returns the job if it may take effect with these keys. Otherwise the job is completed, rejected or
+    /// parked.
     pub(super) fn admit(&mut self, job: Job, keys: &TransactionKeys, replica: &ReplicaState) -> Option<Job> {
         match self.keys.status(keys, replica) {
             KeyStatus::New => return Some(job),
@@ -205,8 +201,8 @@ impl OpenEpoch {
         None
     }
 
-    /// Makes the effects since `mark` a transaction. Returns false if they are too large, and refuses the
-    /// job.
+    /// Commits the effects since `mark` to the head. If they are too large, rejects the job and returns
+    /// false.
     pub(super) fn commit_on_head(
         &mut self,
         job: Job,
@@ -228,7 +224,7 @@ impl OpenEpoch {
         }
     }
 
-    /// Notes a transaction that has been put on the head. Its job waits for the entry.
+    /// Records a transaction that has been put on the head. Its job waits for the entry.
     pub(super) fn committed(
         &mut self,
         job: Job,
@@ -248,7 +244,7 @@ impl OpenEpoch {
         self.waiters.push(Waiter { job, outcome, number, followed_by: None, keys, transaction: None });
     }
 
-    /// Puts new tokens on the head, as a transaction of their own.
+    /// Commits new tokens to the head in a separate transaction.
     pub(super) fn commit_tokens(&mut self, tokens: Vec<Effect>, origin: &Origin) -> Result<(), HeadError> {
         if tokens.is_empty() {
             return Ok(());
@@ -260,7 +256,7 @@ impl OpenEpoch {
     }
 }
 
-/// Returns what the log has to say about the keys of an auto-commit statement, or None if it has no keys.
+/// Returns the key metadata to log for an auto-commit statement, if it has keys.
 pub(super) fn keyed(
     on_head: &KeysOnHead,
     statement: &Statement,

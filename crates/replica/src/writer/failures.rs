@@ -1,4 +1,4 @@
-//! The failures that clients receive for refused writes. Drivers retry by the code, so a code that they retry must only be
+//! Client-facing errors for rejected writes. Drivers retry based on the code, so retryable codes may only be
 //! used if nothing was committed.
 
 use samyama_api::{Failure, codes, gql};
@@ -8,7 +8,6 @@ use super::Refusal;
 use crate::engine::contained::unchanged_message;
 use crate::limits::CLIENT_KEY_AGE_MS_MIN;
 
-/// Returns the failure for a job that the writer has refused.
 pub fn of_refusal(refusal: &Refusal) -> Failure {
     match refusal {
         Refusal::NotLeader | Refusal::Behind => no_leader(),
@@ -79,7 +78,7 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
     }
 }
 
-/// Returns the failure if no leader has taken the request. Nothing was done.
+/// No leader accepted the request, so it had no effect.
 pub fn no_leader() -> Failure {
     Failure::new(
         codes::UNAVAILABLE,
@@ -88,12 +87,12 @@ pub fn no_leader() -> Failure {
     )
 }
 
-/// Returns the failure for a request that has panicked and has certainly changed nothing.
+/// The request panicked and is known to have changed nothing.
 pub fn panicked(id: PanicId) -> Failure {
     Failure::new(codes::UNKNOWN_ERROR, gql::INTERNAL_ERROR, unchanged_message(id))
 }
 
-/// Returns the failure for a write to a database that an administrator has made read-only.
+/// An administrator made the database read-only.
 pub fn read_only_database(name: Option<&str>) -> Failure {
     let name = name.map(|name| format!(" `{name}`")).unwrap_or_default();
     let message = format!(
@@ -102,8 +101,7 @@ pub fn read_only_database(name: Option<&str>) -> Failure {
     Failure::new(codes::WRITE_ON_READ_ONLY_ACCESS_DATABASE, gql::DATABASE_READ_ONLY, message)
 }
 
-/// Returns the failure for a transaction that has reached its time limit while it waited for others. Neo4j has
-/// a code of its own for this.
+/// The transaction timed out while waiting for others. Neo4j has a separate code for this.
 pub fn timed_out_waiting() -> Failure {
     Failure::new(
         codes::LOCK_CLIENT_STOPPED,
@@ -113,14 +111,14 @@ pub fn timed_out_waiting() -> Failure {
     )
 }
 
-/// Returns the failure for a transaction that has reached its time limit. `by_client` says whether the client
-/// has set the limit, and not the configuration.
+/// The transaction timed out. `by_client` is true if the client, rather than the configuration, set the
+/// timeout.
 pub fn timed_out(by_client: bool) -> Failure {
     let code = if by_client { codes::TIMED_OUT_BY_CLIENT } else { codes::TIMED_OUT };
     Failure::new(code, gql::TERMINATED, "The transaction timed out. Increase its timeout, or split it.")
 }
 
-/// Returns the failure for a transaction of which it could not be found out whether it was committed.
+/// The commit outcome could not be determined.
 pub fn unknown() -> Failure {
     Failure::new(
         codes::COMMIT_FAILED,

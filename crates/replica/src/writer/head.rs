@@ -1,11 +1,9 @@
-//! The head: the newest graph on the leader, ahead of what is committed, and the entry that is being filled
-//! on top of it.
+//! The head: the leader's latest graph, including uncommitted transactions, and the pending entry.
 //!
-//! Statements change the head in place. When one fails half way, the head is built again from the view of the
-//! last sealed entry and the transactions since then. That is cheaper than a copy before every statement,
-//! because failures are rare. But after a failure, a copy is made before each further statement of the same
-//! entry, and also while locks are held. This way, a series of failures costs no more than one copy for
-//! each.
+//! Statements modify the head in place. If one fails midway, the head is rebuilt from the last sealed view
+//! and the transactions since. Failures are rare, so this is cheaper than copying before every statement.
+//! After a failure in the same entry, or while locks are held, each statement does take a copy, so repeated
+//! failures cost at most one copy each.
 //!
 //! An entry is sealed when it is complete and ready to be proposed.
 
@@ -22,7 +20,6 @@ use crate::keys::Keyed;
 use crate::limits::LIGHT_CHANGES_MAX;
 use crate::state::{PreparedView, ReplicaState};
 
-/// The head of one epoch.
 pub struct Head {
     epoch: WriterEpoch,
     replica: Arc<ReplicaState>,
@@ -36,7 +33,7 @@ pub struct Head {
     sealed: View,
     /// The effects of each transaction since then.
     batch: Vec<Effects>,
-    /// The entry that is being filled, with the same transactions encoded.
+    /// The pending entry, which encodes the same transactions.
     builder: EntryBuilder,
     /// Ids below these are in use or reserved.
     reserved: (NodeId, RelationshipId),
@@ -53,7 +50,7 @@ pub enum HeadError {
     Apply(ApplyError),
 }
 
-/// A copy of the head from before a statement. If there is none, the head is built again after a failure.
+/// A savepoint taken before a statement. Without a copy, rollback rebuilds the head.
 pub struct Mark(pub(super) Option<Draft>);
 
 impl Head {
@@ -104,17 +101,17 @@ impl Head {
         self.builder.is_empty()
     }
 
-    /// Returns the size of the entry that is being filled.
     pub fn batch_bytes(&self) -> usize {
         self.builder.len()
     }
 
-    /// Remembers the state before a statement. Copies the head if `copy` is set, or after [`Head::avoid_rebuild`].
+    /// Takes a savepoint before a statement. Copies the head if `copy` is set, or after
+    /// [`Head::avoid_rebuild`].
     pub fn mark(&self, copy: bool) -> Mark {
         Mark((copy || self.avoids_rebuild).then(|| self.draft.clone()))
     }
 
-    /// Makes sure that the transactions of this entry are not applied again because a later statement fails.
+    /// Ensures that a later statement failure does not reapply this entry's transactions.
     pub fn avoid_rebuild(&mut self) {
         self.avoids_rebuild = true;
     }
@@ -129,7 +126,7 @@ impl Head {
         self.draft.reserve_ids(self.reserved.0, self.reserved.1);
     }
 
-    /// Builds the head again from the last sealed view and the transactions since.
+    /// Rebuilds the head from the last sealed view and the transactions since.
     fn rebuild(&self) -> Draft {
         let mut draft = Draft::new(&self.sealed);
         for (number, effects) in (self.builder.first()..).zip(&self.batch) {
@@ -147,7 +144,7 @@ impl Head {
     }
 
     /// Makes the effects since `mark` the next transaction and returns its number. If they are too large, the
-    /// head goes back to `mark`.
+    /// head is rolled back to `mark`.
     pub fn commit(
         &mut self,
         mark: Mark,
@@ -156,7 +153,7 @@ impl Head {
         origin: &Origin,
     ) -> Result<u64, HeadError> {
         let number = self.number() + 1;
-        // The clock may have been set back, or be behind that of the previous leader.
+        // The clock may have gone backward or lag the previous leader's.
         let commit_us = microseconds(self.replica.host().now_ns()).max(self.last_commit_us + 1);
         let (mode, changes_bytes_max) = (self.replica.capture_mode(), self.part_bytes_max);
         let description = Description { draft: &self.draft, commit_us, origin, mode, changes_bytes_max };
@@ -189,7 +186,7 @@ impl Head {
         self.commit(mark, effects, keyed, origin)
     }
 
-    /// Does the same as `apply` for effects that `draft` contains already. It must rest on the head as it is now.
+    /// Like `apply`, for effects already in `draft`, which must be based on the current head.
     pub fn adopt(
         &mut self,
         mut draft: Draft,
@@ -215,9 +212,8 @@ impl Head {
         self.draft.reserve_ids(self.reserved.0, self.reserved.1);
     }
 
-    /// Seals the entry that is being filled. Returns its payloads, which are ready to be proposed, and
-    /// prepares its view, which is published when the last payload is applied. Returns None if the entry is
-    /// empty.
+    /// Seals the pending entry. Returns its payloads, which are ready to be proposed, and prepares its view,
+    /// which is published when the last payload is applied. Returns None if the entry is empty.
     pub fn seal(&mut self) -> Option<(EntryHeader, Vec<Bytes>)> {
         if self.builder.is_empty() {
             return None;

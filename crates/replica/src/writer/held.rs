@@ -2,9 +2,9 @@
 
 use super::{Transaction, WriterHandle};
 
-/// Holds a transaction of this node's writer. Dropping it gives the transaction up.
+/// Owns a transaction on the local writer. Dropping it rolls back.
 pub struct HeldTransaction {
-    /// None while the writer runs a statement of it.
+    /// None while the writer is running one of its statements.
     transaction: Option<Box<Transaction>>,
     writer: WriterHandle,
 }
@@ -19,7 +19,7 @@ impl HeldTransaction {
         Self { transaction, writer }
     }
 
-    /// Takes the transaction out, to hand it to the writer.
+    /// Takes the transaction for submission to the writer.
     pub fn take(&mut self) -> Option<Box<Transaction>> {
         self.transaction.take()
     }

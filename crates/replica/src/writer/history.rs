@@ -1,5 +1,4 @@
-//! The changes of the latest transactions on the head. They are kept as long as an open transaction may have
-//! to be compared with them.
+//! Recent changes on the head, retained while an open transaction may need to validate against them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -8,7 +7,7 @@ use samyama_exec::{ChangeSet, Footprint, GraphChange, ReadSet};
 use samyama_graph::Effect;
 
 const CAPACITY_KEPT: usize = 256;
-/// Effects may take this fraction of the memory for changes, in addition.
+/// Effects get an additional budget of this fraction of the change budget.
 const EFFECTS_DIVISOR: usize = 4;
 
 /// The effects of one transaction. Converting them to a shared slice would copy them on the writer.
@@ -41,7 +40,7 @@ pub struct History {
     /// All transactions with a number above this one are kept.
     from: u64,
     last: u64,
-    /// For each open transaction, the number of the last transaction on which it rests.
+    /// The base transaction number of each open transaction.
     bases: BTreeMap<u64, u64>,
 }
 
@@ -50,13 +49,13 @@ impl History {
         Self { from: number, last: number, bytes_max, ..Self::default() }
     }
 
-    /// Notes that an open transaction rests on transaction number `base` from now on.
+    /// Records that an open transaction is now based on transaction `base`.
     pub fn set_base(&mut self, transaction: u64, base: u64) {
         self.bases.insert(transaction, base);
         self.trim();
     }
 
-    /// Notes that an open transaction has ended.
+    /// Unregisters a finished transaction.
     pub fn forget(&mut self, transaction: u64) {
         if self.bases.remove(&transaction).is_some() {
             self.trim();
@@ -79,7 +78,7 @@ impl History {
         }
         while self.large_bytes + self.changes.len() * size_of::<(u64, GraphChange)>() > self.bytes_max {
             let oldest = self.large.partition_point(|commit| commit.changes.is_none());
-            // One old transaction must not cost the young ones their large commits.
+            // One old transaction must not cause the eviction of large commits that newer ones need.
             if self.large_bytes > self.bytes_max / 2
                 && let Some(changes) = self.large.get_mut(oldest).and_then(|commit| commit.changes.take())
             {

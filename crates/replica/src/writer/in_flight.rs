@@ -1,10 +1,9 @@
-//! Entries that were proposed and are not resolved yet, in the order of their proposals, with the jobs that
-//! wait for them.
+//! Unresolved proposals, in order, with the jobs waiting for them.
 //!
-//! The outcomes are handled in that order, because each entry rests on those before it. There are two
-//! exceptions. A refusal is certain whatever becomes of the other entries, so it is handled at once. And an
-//! entry that has had no outcome for too long is given up, because a leader that is cut off may never get
-//! one. A given-up entry keeps its place until its outcome comes.
+//! Outcomes are handled in order because each entry depends on its predecessors, with two exceptions. A
+//! rejection is final regardless of other entries, so it is handled immediately. An entry with no outcome
+//! eventually times out, because a partitioned leader may never get one; it stays in the queue until the
+//! outcome arrives.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -24,7 +23,6 @@ pub type Proposal = Pin<Box<dyn Future<Output = Outcome> + Send>>;
 /// The outcome of the proposal with this number.
 pub type Arrival = (u64, Outcome);
 
-/// An entry on its way through the log.
 pub struct InFlightEntry {
     pub header: EntryHeader,
     proposed: Instant,
@@ -36,28 +34,26 @@ pub struct InFlightEntry {
 }
 
 enum EntryState {
-    /// The outcome has not come yet.
+    /// The outarrived has not come yet.
     Awaited,
-    /// The entry was given up. Nobody waits for it any more, but its outcome is still to come.
+    /// The entry timed out. It has no waiters, but its outcome is still pending.
     GivenUp,
-    /// The outcome is known, and waits for those of the entries before it.
+    /// The outcome is known, but earlier entries are unresolved.
     Arrived(Outcome),
-    /// The entry was refused, and its jobs have been taken care of.
+    /// The entry was rejected and its jobs were handled.
     Refused,
 }
 
-/// All entries on their way through the log.
 pub struct InFlight {
     entries: VecDeque<InFlightEntry>,
     /// The number of the first of `entries`. Entries are numbered in the order of their proposals.
     first: u64,
-    /// The outcomes that are still to come.
+    /// The pending outcomes.
     outcomes: FuturesUnordered<Pin<Box<dyn Future<Output = Arrival> + Send>>>,
     bytes: usize,
-    /// How long the writer has run, counted by its ticks. Time in which the whole process was stopped does not
-    /// count: the log was stopped as well, and could not commit anything.
+    /// The writer's running time, measured in ticks. Excludes process pauses, during which the log could not
+    /// commit either.
     awake: Duration,
-    /// When the last tick was.
     ticked: Instant,
     /// The time from the proposal of the last committed entry to its outcome.
     commit_time: Duration,
@@ -88,11 +84,11 @@ impl InFlight {
         self.bytes
     }
 
-    /// Returns when an entry that is held back is proposed at the latest, or None if nothing is in flight.
+    /// Returns the deadline for proposing a delayed entry, or None if nothing is in flight.
     ///
-    /// Long commits mean distant members or busy nodes. Distant members call for more entries in flight, and busy nodes
-    /// for fewer. A distance of half a commit serves both: about three are in flight, as long as a commit takes at
-    /// most two ticks of the writer.
+    /// Slow commits mean distant members or busy nodes. Distant members call for more entries in flight, and
+    /// busy nodes for fewer. Spacing entries by half the commit latency suits both: about three are in
+    /// flight, as long as a commit takes at most two ticks of the writer.
     pub fn next_proposal_at(&self) -> Option<Instant> {
         let spacing = (self.commit_time / 2).clamp(ENTRY_SPACING_MIN, WRITER_TICK);
         self.entries.back().map(|newest| newest.proposed + spacing)
@@ -123,8 +119,7 @@ impl InFlight {
         self.outcomes.next().await
     }
 
-    /// Notes an outcome. If it is a refusal, returns the entry's epoch and the jobs that waited for it,
-    /// with the reason.
+    /// Records an outcome. For a rejection, returns the entry's epoch, its waiters and the reason.
     pub fn note(
         &mut self,
         (number, outcome): Arrival,
@@ -149,7 +144,7 @@ impl InFlight {
         }
     }
 
-    /// Removes and returns the oldest entry if its outcome is known. Refused entries are removed on the way.
+    /// Removes and returns the oldest entry if its outcome is known. Skips and removes rejected entries.
     pub fn resolved(&mut self) -> Option<(InFlightEntry, Outcome)> {
         while let Some(mut entry) = self.entries.pop_front() {
             match std::mem::replace(&mut entry.state, EntryState::Refused) {
@@ -173,13 +168,13 @@ impl InFlight {
         self.bytes -= entry.bytes;
     }
 
-    /// Notes that ticks begin again after a time without entries.
+    /// Restarts the tick clock after an idle period.
     pub fn resume(&mut self, now: Instant) {
         self.ticked = now;
     }
 
-    /// Notes that time has passed. Returns the entries that have been in flight for `limit`, oldest first,
-    /// with the jobs that wait for them. Each entry is returned only once.
+    /// Advances the clock. Returns the entries that have been in flight for `limit`, oldest first, with the
+    /// jobs that wait for them. Each entry is returned only once.
     pub fn tick(&mut self, now: Instant, limit: Duration) -> Vec<(EntryHeader, Vec<Waiter>)> {
         self.awake += now.saturating_duration_since(self.ticked).min(4 * WRITER_TICK);
         self.ticked = now;
@@ -193,7 +188,7 @@ impl InFlight {
         overdue
     }
 
-    /// Returns all jobs that wait, those of the oldest entry first.
+    /// Returns all waiters, oldest entry first.
     pub fn into_waiters(self) -> impl Iterator<Item = Waiter> {
         self.entries.into_iter().flat_map(|entry| entry.waiters)
     }

@@ -1,4 +1,4 @@
-//! What sessions hand to the writer, and what they get back.
+//! Writer requests and replies.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,41 +16,40 @@ use super::transaction::{Transaction, why_inapplicable};
 use crate::engine::{Statement, TransactionListing, WriteResult};
 use crate::keys::{AppliedTransaction, ForwardKey};
 
-/// What only one transaction can hold at a time.
+/// The key of an exclusive lock.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum LockKey {
     Entity(u64),
     UpdateLock(u64),
 }
 
-/// What a job remembers from one attempt to the next.
+/// Job state that persists across attempts.
 #[derive(Default)]
 pub(super) struct AttemptState {
     /// Whether it runs on the pool.
     pub is_long: bool,
-    /// How often its result has met a lock.
+    /// The number of lock conflicts so far.
     pub waits: u32,
-    /// How often its result has failed validation.
+    /// The number of validation failures so far.
     pub reruns: u32,
     pub blocked_since: Option<Instant>,
-    /// The key for which it has waited last.
+    /// The key it last waited for.
     pub wanted: Option<LockKey>,
     /// A result from the pool that waits for a lock or for its rebase.
     pub suspended: Option<(Box<Transaction>, Box<WriteResult>)>,
     /// The memory of that result and of its pending lock.
     pub memory: Option<Reservation>,
-    /// The validations of constraints that its last run has done, so that the next one only has to catch up.
+    /// Constraint validations from the last run, which the next run continues incrementally.
     pub validations: Vec<Arc<SchemaBuild>>,
     /// See [`MergeQueue`](super::merge::MergeQueue).
     pub has_asked_to_merge: bool,
     pub merge_turn: Option<Arc<()>>,
     /// See [`ReplicaState::announce`](crate::state::ReplicaState::announce).
     pub upcoming: Option<Arc<View>>,
-    /// Set when it has lost its locks. The lock table also sees from its weak reference whether the job still exists.
+    /// Set when its locks expire. The lock table also uses a weak reference to it to detect dropped jobs.
     pub is_expired: Option<Arc<AtomicBool>>,
 }
 
-/// What a job asks the writer to do.
 pub enum JobKind {
     /// An auto-commit write.
     Write { statement: Arc<Statement> },
@@ -59,7 +58,7 @@ pub enum JobKind {
     /// The COMMIT of an explicit transaction.
     Commit {
         transaction: Box<Transaction>,
-        /// The key that the forwarding member has drawn, if the COMMIT was forwarded.
+        /// The forwarding key, if the COMMIT was forwarded.
         forward: Option<ForwardKey>,
     },
     /// Makes sure that no transaction with this key takes effect from now on. If one was applied before, the
@@ -67,11 +66,10 @@ pub enum JobKind {
     Resolve { key: ForwardKey },
 }
 
-/// Sends the reply of a job to its session. If it is dropped without a reply during a panic, it tells the
-/// session about the panic.
+/// Sends a job's reply to its session. Reports the panic if dropped during unwinding.
 pub struct Requester {
     sender: Option<oneshot::Sender<Reply>>,
-    /// Whether the job's transaction was handed to the log. Then only the log can say what becomes of it.
+    /// Whether the transaction was proposed, after which only the log determines its outcome.
     pub(super) is_proposed: bool,
 }
 
@@ -80,13 +78,13 @@ impl Requester {
         Self { sender: Some(sender), is_proposed: false }
     }
 
-    /// Returns true if nobody waits for the reply.
+    /// Returns whether the receiver was dropped.
     pub fn is_closed(&self) -> bool {
         self.sender.as_ref().is_none_or(oneshot::Sender::is_closed)
     }
 
     /// # Errors
-    /// Returns the reply if nobody waits for it.
+    /// Returns the reply if the receiver was dropped.
     pub fn send(mut self, reply: Reply) -> Result<(), Reply> {
         match self.sender.take() {
             Some(sender) => sender.send(reply),
@@ -106,7 +104,7 @@ impl Drop for Requester {
     }
 }
 
-/// The channels on which the replies come, in the order of the statements.
+/// The reply channels, in statement order.
 pub type Receivers = VecDeque<oneshot::Receiver<Reply>>;
 
 /// One request to the writer.
@@ -118,15 +116,14 @@ pub struct Job {
     /// The id of its transaction. An auto-commit write or a first statement gets one when it first runs; until then it is 0.
     pub(super) id: u64,
     pub(super) attempts: AttemptState,
-    /// Since when it has been waiting for this node to lead.
+    /// When it started waiting for this node to become leader.
     pub(super) waits_since: Option<Instant>,
-    /// Since when it has been waiting for its turn. It is set by the first tick that finds the job in the
-    /// queue.
+    /// When a tick first saw it in the queue.
     pub(super) queued_since: Option<Instant>,
-    /// Jobs that run right after it, in the same entry, if it runs to its end. Otherwise they are refused.
+    /// Pipelined jobs that follow it in the same entry. They are rejected unless it completes.
     pub(super) behind: VecDeque<Job>,
-    /// Whether it stood behind another job. The writer never runs such a job again by itself, because the job
-    /// before it may not run again.
+    /// Whether it was pipelined after another job. The writer never reruns such a job, because its
+    /// predecessor might not be rerun.
     pub(super) is_behind: bool,
 }
 
@@ -149,8 +146,8 @@ impl Job {
         (job, receiver)
     }
 
-    /// Makes one job of the auto-commit writes of a session, of which each takes effect only if those before
-    /// it have. Returns None if there are none.
+    /// Chains a session's auto-commit writes so that each takes effect only if its predecessors do. Returns
+    /// None if there are none.
     pub fn in_order(statements: impl IntoIterator<Item = Arc<Statement>>) -> Option<(Self, Receivers)> {
         let mut jobs = statements.into_iter().map(|statement| Self::new(JobKind::Write { statement }));
         let (mut first, receiver) = jobs.next()?;
@@ -210,7 +207,7 @@ impl Job {
         }
     }
 
-    /// Returns how its session lists it.
+    /// Returns its SHOW TRANSACTIONS entry.
     pub(super) fn listing(&self) -> Option<&TransactionListing> {
         self.statement().map(|statement| &statement.listing).or(self.transaction().map(|open| &open.listing))
     }
@@ -226,64 +223,61 @@ impl JobKind {
     }
 }
 
-/// The result of a statement. Everything on which it rests is applied.
+/// A statement result whose dependencies are all applied.
 pub struct Answer {
     pub outcome: Result<WriteResult, ExecError>,
-    /// The log index at which its effects were applied, or on which its result rests.
+    /// The log index at which its effects were applied, or that its result is based on.
     pub index: LogIndex,
-    /// The leadership under which it has run.
+    /// The leadership under which it ran.
     pub leader: Leadership,
-    /// Whether it is certain that this node led when the statement ran. That is so if its own entry, or one
-    /// for which it waited, was committed afterwards. If not, nothing was pending, and a session that has to
-    /// be sure asks for a read index.
+    /// Whether this node provably was the leader when the statement ran, because its entry or one it waited
+    /// for committed afterward. Otherwise nothing was pending, and the session can confirm with a read index.
     pub proven: bool,
     /// The open transaction, which goes back to its session. None if it has failed or ended.
     pub transaction: Option<Box<Transaction>>,
 }
 
-/// Why a job has no answer. With every reason except `Unknown` it is certain that nothing was committed and
-/// nothing will be.
+/// Why a job was rejected. Every variant except `Unknown` guarantees that it did not and will not commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// This node does not lead. Another one may.
+    /// This node is not the leader.
     NotLeader,
-    /// Leadership has changed since the transaction began, so the graph on which it rests may be gone.
+    /// Leadership changed after the transaction began, so its base snapshot may be invalid.
     LostBase,
-    /// The transaction rests on something that has changed. The text says more.
+    /// Data that the transaction depends on has changed. The string gives details.
     Outdated(String),
-    /// The transaction would wait for itself, by way of other transactions.
+    /// Waiting would create a cycle in the wait-for graph.
     Deadlock,
-    /// The statement has waited too long for a lock.
     LockTimeout,
     /// The transaction was idle for too long while another one waited for its locks.
     IdleTimeout,
     /// The deadline of the statement has passed.
     TimedOut,
-    /// The client has cancelled the statement or has gone away.
+    /// The client cancelled the statement or disconnected.
     Cancelled,
-    /// Too many jobs wait in the queue.
+    /// The queue is full.
     Overloaded,
-    /// The job has waited too long for its turn.
+    /// The job waited too long in the queue.
     NoTurn,
     /// The forwarding key belongs to a process that no longer runs, or was resolved or dropped. Nothing may take
     /// effect under such a key.
     KeyStale,
-    /// The table of idempotency keys is full, and all of them are too young to be forgotten.
+    /// The idempotency key table is full and no key is old enough to evict.
     KeysFull,
     TooLarge {
         what: String,
     },
-    /// The disk is full. The text says what to do.
+    /// The disk is full. The string describes the remedy.
     NoRoom(Arc<str>),
-    /// The user no longer has the rights with which the transaction has run, or its draft could not be rebuilt.
+    /// The user lost privileges that the transaction ran with, or its draft could not be rebuilt.
     Failed(ExecError),
     /// An administrator has made the database read-only.
     ReadOnly,
-    /// The job before it did not run to its end, or has to run again. Nothing of this one takes effect.
+    /// The preceding pipelined job did not complete or must be rerun. This job has no effect.
     Behind,
-    /// A bug of Samyama made the writer or the statement panic. The node's log describes it under this id.
+    /// The writer or the statement panicked. The server log has details under this id.
     Panicked(PanicId),
-    /// It was proposed, and its outcome could not be found out in time.
+    /// It was proposed, and its outcome could not be determined in time.
     Unknown,
 }
 
@@ -296,7 +290,6 @@ impl Refusal {
     }
 }
 
-/// What a session gets back for a job.
 pub enum Reply {
     Answer(Box<Answer>),
     /// A transaction with one of the job's keys was applied before. This job changed nothing.
@@ -304,7 +297,7 @@ pub enum Reply {
     Refused(Refusal),
 }
 
-/// Refuses a job and all jobs behind it.
+/// Rejects a job and its pipelined successors.
 pub fn refuse(job: Job, refusal: Refusal) {
     send(job.reply, Reply::Refused(refusal));
     for behind in job.behind {
@@ -313,6 +306,6 @@ pub fn refuse(job: Job, refusal: Refusal) {
 }
 
 pub fn send(reply: Requester, message: Reply) {
-    // A session that has gone away needs no answer.
+    // The session may have closed.
     drop(reply.send(message));
 }

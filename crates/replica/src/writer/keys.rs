@@ -1,4 +1,4 @@
-//! The keys on the writer's head, and what a job with keys may do.
+//! Tracks the keys on the writer's head and deduplicates keyed jobs.
 //!
 //! `crate::keys` explains why it is enough to look here and in the table of applied keys to know that a key
 //! is new.
@@ -16,22 +16,21 @@ use crate::state::ReplicaState;
 #[derive(Default)]
 pub struct KeysOnHead {
     forwards: BTreeSet<ForwardId>,
-    /// The idempotency keys, each with the size of its answers in bytes.
+    /// The idempotency keys, each with the size of its stored results in bytes.
     clients: BTreeMap<Arc<str>, usize>,
     client_bytes: usize,
     /// See [`Keyed::table_bytes_max`].
     table_bytes_max: usize,
-    /// The forwarding keys of statements that were admitted and have not ended yet. No transaction has taken any of them:
-    /// each was new when it came here, and `add` removes it. That stays known if the table loses track of the key,
-    /// because many later writes of the same node have passed the statement.
+    /// The forwarding keys of admitted statements that are still running. All are unclaimed: each was new
+    /// when inserted, and `add` removes it. This holds even if many later writes from the same node make the
+    /// table evict the key.
     running: BTreeMap<ForwardId, Weak<dyn Send + Sync>>,
 }
 
-/// What is known of the keys of a job.
 pub enum KeyStatus {
     /// No transaction with these keys has taken effect, and none can take effect before this job.
     New,
-    /// A transaction with one of the keys is on the head. Its outcome decides.
+    /// A transaction with one of the keys is on the head. The job must wait for its outcome.
     OnHead,
     /// A transaction with one of the keys was applied.
     Applied(AppliedTransaction),
@@ -44,13 +43,12 @@ impl KeysOnHead {
         Self { table_bytes_max: bytes_max.min(CLIENT_KEYS_BYTES_MAX), ..Self::default() }
     }
 
-    /// Returns what the log has to say about the keys of a transaction.
+    /// Returns the key metadata to log for a transaction.
     pub fn keyed(&self, keys: TransactionKeys, answers: Arc<[u8]>, host: &dyn Host) -> Keyed {
         let stamp_ms = keys.client.as_ref().map_or(0, |_| now_ms(host));
         Keyed { keys, is_abandoned: false, stamp_ms, table_bytes_max: self.table_bytes_max as u32, answers }
     }
 
-    /// Returns what is known of the keys of a job.
     pub fn status(&self, keys: &TransactionKeys, replica: &ReplicaState) -> KeyStatus {
         if keys.is_empty() {
             return KeyStatus::New;
@@ -84,8 +82,7 @@ impl KeysOnHead {
         KeyStatus::New
     }
 
-    /// Notes that a job whose key is new at this moment will take effect only later, because it moves to the
-    /// pool or waits for a lock. That holds as long as `owner` exists.
+    /// Tracks a job with a new key that is deferred by the pool or a lock wait, for as long as `owner` lives.
     pub fn note_running(&mut self, key: Option<ForwardKey>, owner: &Arc<impl Send + Sync + 'static>) {
         if let Some(key) = key {
             self.running.retain(|_, owner| owner.strong_count() > 0);

@@ -1,8 +1,9 @@
 //! The lock table and the wait-for graph (decision 0914).
 //!
-//! A lock is a read set that is held. A *granted* lock lasts until its transaction ends, and a statement that would invalidate it
-//! must wait. All other waits are optional: they avoid a likely abort or keep the queue fair, and are skipped if they would deadlock.
-//! A *pending* lock belongs to a statement that has not succeeded yet, and delays only younger transactions.
+//! A lock is a held read set. A *granted* lock lasts until its transaction ends, and a statement that would
+//! invalidate it must wait. All other waits are optional: they avoid a likely abort or keep the queue fair,
+//! and are skipped if they would deadlock. A *pending* lock belongs to a statement that has not succeeded
+//! yet, and delays only younger transactions.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +31,7 @@ pub struct LockSettings {
 }
 
 impl LockSettings {
-    /// Returns how many effects the writer handles without precautions. Tests lower it through the size of read sets.
+    /// Returns how many effects the writer handles inline. Tests lower it through the size of read sets.
     pub(super) fn light_effects_max(&self) -> usize {
         LIGHT_EFFECTS_MAX.min(self.read_set_entries_max)
     }
@@ -62,7 +63,7 @@ pub(super) struct Lock {
     pub changes: Option<HeldChanges>,
 }
 
-/// What a statement or a COMMIT wants to do.
+/// The reads and writes of a statement or COMMIT.
 #[derive(Clone, Copy, Default)]
 pub(super) struct LockRequest<'a> {
     pub for_update: Option<&'a IdBitmap>,
@@ -233,7 +234,7 @@ impl Locks {
         find_in_place(locks, |(holder, lock)| Some((*holder, conflict(lock, request)?)))
     }
 
-    /// Returns a wait that is foreseeable from the job's last attempt, and saves running it in vain.
+    /// Predicts a wait from the job's last attempt, to avoid a wasted execution.
     pub(super) fn expected_wait(&self, job: &Job) -> Option<LockWait> {
         let for_key = job.attempts.wanted.and_then(|key| {
             let (holder, _) = self.granted.iter().find(|(_, lock)| lock.has(key))?;
@@ -313,7 +314,7 @@ impl Locks {
         self.waiting.insert(job.id, (wait, Box::new(job)));
     }
 
-    /// Removes the waiting jobs that are chosen, and returns them oldest first.
+    /// Removes the matching waiters and returns them oldest first.
     pub(super) fn unpark(&mut self, is_chosen: impl Fn(&LockWait, &Job) -> bool) -> Vec<Job> {
         let mut jobs = Vec::new();
         for (id, (wait, job)) in self.waiting.extract_if(.., |_, (wait, job)| is_chosen(wait, job)) {
@@ -324,7 +325,7 @@ impl Locks {
         jobs
     }
 
-    /// Ends a pending lock. Returns the jobs that may have waited for it.
+    /// Releases a pending lock. Returns the jobs that may have waited for it.
     pub(super) fn dequeue(&mut self, id: u64) -> Vec<Job> {
         match self.pending.remove(&id) {
             Some(_) if self.is_granted(id) => self.unpark(|wait, _| wait.holder == id && wait.is_optional),
@@ -333,7 +334,7 @@ impl Locks {
         }
     }
 
-    /// Ends all locks of a transaction. Returns the jobs that waited for them.
+    /// Releases all locks of a transaction. Returns the jobs that waited for them.
     pub(super) fn release(&mut self, id: u64) -> Vec<Job> {
         if self.owners.remove(&id).is_none() {
             return Vec::new();
@@ -348,7 +349,8 @@ impl Locks {
         let mut expired = Vec::new();
         let timeout = self.settings.idle_in_transaction_timeout;
         let is_due = |since: Instant| timeout.is_some_and(|timeout| now >= since + timeout);
-        // Whether each holder has a waiter that is due. The whole wait counts, so that holders cannot take turns.
+        // Whether each holder has an overdue waiter. The whole wait counts, so that holders cannot take
+        // turns.
         let mut blocking = BTreeMap::<u64, bool>::new();
         for (wait, job) in self.waiting.values() {
             *blocking.entry(wait.holder).or_default() |= job.attempts.blocked_since.is_some_and(is_due);

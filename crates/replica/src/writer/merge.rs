@@ -1,4 +1,4 @@
-//! Merges a validated transaction with the commits since its snapshot. What would occupy the writer for long is done on the pool.
+//! Merges a validated transaction with the commits since its snapshot. Expensive merges run on the pool.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -17,11 +17,11 @@ use crate::limits::{REBASES_MAX, SMALL_EFFECTS_MAX};
 /// The memory of a new index is estimated again if the graph has grown by more than this. It doubles with each rebase.
 const UNESTIMATED_BYTES_MAX: u64 = 1 << 20;
 const USUAL_EFFECT_BYTES: usize = 256;
-/// If a draft cannot be adopted after it was rebuilt this often, it probably never can.
+/// If a draft cannot be adopted after this many rebuilds, it probably never can.
 const REBUILDS_FOR_SIZE_MAX: u32 = 3;
 
 pub(super) enum CommitPath {
-    /// This draft has both sides, and becomes the head.
+    /// This draft contains both sets of changes and becomes the head.
     Adopt(Box<Draft>),
     /// The effects are applied to the head.
     Reapply,
@@ -29,7 +29,7 @@ pub(super) enum CommitPath {
 
 /// Why a transaction cannot be merged yet.
 pub(super) enum Deferral {
-    /// Its snapshot was moved to the head, and its draft has to follow on the pool.
+    /// Its snapshot was moved to the head, and its draft must be rebased on the pool.
     Rebase,
     /// It has to wait in the [`MergeQueue`].
     Turn,
@@ -56,7 +56,7 @@ impl MergeQueue {
         if self.is_due() { self.waiting.pop_front() } else { None }
     }
 
-    /// Returns whether a job may merge now. One that has asked before does not go to the back again.
+    /// Returns whether a job may merge now. A job that already queued keeps its position.
     fn admits(&self, attempts: &mut AttemptState) -> bool {
         let is_first = std::mem::replace(&mut attempts.has_asked_to_merge, true) || self.waiting.is_empty();
         is_first && !self.is_taken()
@@ -96,7 +96,7 @@ impl OpenEpoch {
         } else {
             return Ok(CommitPath::Reapply);
         }
-        // Unless large commits have already overtaken it, the first attempt delays nobody.
+        // Unless large commits have already overtaken it, the first attempt does not block others.
         if is_large && (transaction.rebases > 0 || between.is_none()) {
             self.merges.turn = Arc::downgrade(attempts.merge_turn.insert(Arc::default()));
         }

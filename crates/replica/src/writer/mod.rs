@@ -1,21 +1,21 @@
-//! The writer: the task on the leader that runs all writes, one after the other, on the head.
+//! The writer: the leader task that executes all writes serially on the head.
 //!
-//! - `run.rs` is the task. It takes the jobs that have queued, lets the core run them, seals one entry,
-//!   proposes it and goes on. It never waits for disk or network.
-//! - `outcomes.rs` answers the jobs of an entry when its outcome is known.
-//! - `core.rs` is the writer without its surroundings: jobs go in, entries and answers come out.
+//! - `run.rs` is the task. It runs queued jobs through the core, then seals and proposes an entry. It never
+//!   waits for disk or network.
+//! - `outcomes.rs` responds to the jobs of an entry when its outcome is known.
+//! - `core.rs` is the I/O-free core that turns jobs into entries and responses.
 //! - `steps.rs` runs the statements of explicit transactions, and `commit.rs` puts a draft on the head, as `merge.rs` chooses.
 //! - `pool.rs` moves statements that take too long for the writer to other threads.
-//! - `job.rs` defines what sessions hand in and what they get back.
+//! - `job.rs` defines requests and replies.
 //! - `epoch.rs` is one epoch of the writer, with everything that is dropped when it ends.
 //! - `head.rs` is the newest graph, ahead of the committed log.
-//! - `held.rs` keeps an open transaction between two statements, and gives it up when its session ends.
-//! - `in_flight.rs` keeps the entries that are proposed and not resolved yet.
+//! - `held.rs` owns an open transaction between statements and rolls it back when its session ends.
+//! - `in_flight.rs` tracks unresolved proposals.
 //! - `validation.rs` tests the reads of a transaction (`transaction.rs`) against later commits (`history.rs`). It alone makes
 //!   transactions serializable. `checkpoint.rs` does that on the pool if there are too many.
 //! - `locks.rs` and `waits.rs` make statements wait, so that validation rarely fails. `contention.rs` chooses the reads that lock.
-//! - `keys.rs` lets no transaction with a key take effect twice.
-//! - `panicked.rs` opens the writer again after a panic of its own code.
+//! - `keys.rs` deduplicates keyed transactions.
+//! - `panicked.rs` reopens the writer after an internal panic.
 
 mod checkpoint;
 mod commit;

@@ -1,4 +1,4 @@
-//! Answers the jobs of an entry when its outcome is known, or runs them again if it has no effect.
+//! Responds to an entry's jobs once its outcome is known, or reruns them if it had no effect.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -17,8 +17,8 @@ use crate::limits::{BUILD_POLL_INTERVAL, RESOLVE_TIMEOUT, WRITER_PAUSE};
 use crate::state::TransactionOutcome;
 
 impl Writer {
-    /// Answers statements that have no effects in any entry. They may have seen changes that are not applied
-    /// yet, so they wait for the newest entry on its way. If there is none, they are answered at once.
+    /// Responds to statements without effects. They may have read unapplied changes, so they wait for the
+    /// latest in-flight entry, if any.
     pub(super) fn resolve_dependents(&mut self) {
         let Some(open) = &mut self.core.open else { return };
         if open.dependents.is_empty() {
@@ -96,11 +96,10 @@ impl Writer {
         }
     }
 
-    /// Gives up entries that are not committed in time, because this node is cut off or the other members
-    /// have failed.
+    /// Times out entries that cannot commit because this node is partitioned or the other members are down.
     ///
-    /// Such an entry may still be committed, so its clients are told that the outcome is unknown. The writer
-    /// closes, and opens again when everything that it has proposed is resolved.
+    /// Such an entry may still commit, so its clients get an unknown outcome. The writer closes and reopens
+    /// once all its proposals are resolved.
     pub(super) fn give_up_overdue(&mut self) {
         for (header, waiters) in self.in_flight.tick(self.host.now(), self.bounds.commit_timeout) {
             let epoch = header.epoch;
@@ -115,8 +114,7 @@ impl Writer {
         }
     }
 
-    /// Takes back an entry that certainly has no effect and never will have one. The writer closes, and the
-    /// statements run again.
+    /// Rolls back an entry that will never take effect. The writer closes and the statements are rerun.
     fn take_back(&mut self, epoch: WriterEpoch, waiters: Vec<Waiter>) {
         self.metrics.refused_entries.fetch_add(1, Ordering::Relaxed);
         self.close(epoch);
@@ -125,9 +123,9 @@ impl Writer {
         }
     }
 
-    /// Takes back an entry whose writes would be refused again, because the disk is full or because applying
-    /// them panics. The writes are refused. Statements without effects need neither the disk nor the state
-    /// machine, so they run again.
+    /// Rolls back an entry and rejects its writes, which would fail again because the disk is full or
+    /// applying them panics. Statements without effects need neither the disk nor the state machine, so they
+    /// are rerun.
     fn refuse_writes(&mut self, epoch: WriterEpoch, mut waiters: Vec<Waiter>, why: &Refusal) {
         waiters.extend(self.drop_sealed());
         let (without_effects, writes): (Vec<Waiter>, Vec<Waiter>) =
@@ -138,8 +136,8 @@ impl Writer {
         }
     }
 
-    /// Finds out what became of transactions whose proposal has no outcome. Answers their clients, or runs a
-    /// statement again if it certainly has no effect.
+    /// Resolves transactions whose proposal has an unknown outcome. Responds to their clients, or reruns
+    /// statements that definitely had no effect.
     fn await_outcomes(&self, epoch: WriterEpoch, waiters: Vec<Waiter>, timeout: Duration) {
         if waiters.is_empty() {
             return;
@@ -171,8 +169,8 @@ impl Writer {
     }
 }
 
-/// Answers a statement. If its session has gone away, returns the id of its open transaction, which the
-/// caller has to end.
+/// Sends a response. If the session has closed, returns the id of its open transaction, which the caller must
+/// end.
 #[must_use]
 fn answer(
     host: &Arc<dyn Host>,

@@ -1,11 +1,11 @@
-//! What happens when the writer's own code panics, outside of any statement: the writer closes, and opens again a
-//! moment later.
+//! Recovers from a writer panic outside any statement by closing the writer and reopening it shortly
+//! afterward.
 //!
-//! This is safe although the code may have left something half done:
-//! - Each job is in one place at a time, so no job runs twice. If the code that panicked was holding a job,
-//!   the job has had its reply ([`Requester`](super::job::Requester)).
-//! - The head, the locks, the history and the keys are dropped, and made again from what is applied.
-//! - What was proposed keeps its outcome, which only the log decides.
+//! This is safe despite partially updated state:
+//! - Each job has a single owner, so none runs twice. A job owned by the panicking code has already received
+//!   its reply ([`Requester`](super::job::Requester)).
+//! - The head, the locks, the history and the keys are dropped and rebuilt from the applied state.
+//! - The outcomes of proposed entries depend only on the log.
 
 use std::pin::pin;
 
@@ -18,13 +18,13 @@ use crate::entry::EntryHeader;
 use crate::limits::WRITER_PANICS_MAX;
 
 impl Writer {
-    /// Serves the writer until the node stops, and opens it again after a panic.
+    /// Runs the writer until the node stops, reopening it after a panic.
     pub(super) async fn run(mut self) {
         loop {
             let served = contained_future(pin!(self.serve())).await;
             let Err(id) = served else { return self.stop() };
             self.panics_in_a_row += 1;
-            // Nothing contains this panic. It ends the node, and another node comes to lead.
+            // This panic is not caught. It stops the node so that another can take over.
             assert!(
                 self.panics_in_a_row <= WRITER_PANICS_MAX,
                 "the writer panicked {WRITER_PANICS_MAX} times without a commit in between; the last panic is {id}"
@@ -33,8 +33,8 @@ impl Writer {
         }
     }
 
-    /// Closes the writer and keeps its statements. The panic may have been caused by one of those that have run
-    /// for the entry being filled, so these are marked.
+    /// Closes the writer but keeps its statements. Those in the pending entry are marked as possible causes
+    /// of the panic.
     fn begin_anew(&mut self, id: PanicId) {
         tracing::warn!("reopening the writer after {id}: unproposed work will be retried");
         let sealed = after_panic(self.drop_sealed(), id);
@@ -46,10 +46,9 @@ impl Writer {
         for job in sealed.into_iter().rev().filter_map(Waiter::into_job) {
             self.core.queue.push_front(job);
         }
-        // An entry that was handed to the log immediately before the panic may be in none of the lists here.
-        // Entries are applied in order, so the outcome of an empty entry, proposed now, shows that everything
-        // before it is resolved. The writer stays closed until then. So the next epoch is at a higher index,
-        // and differs from this one.
+        // An entry proposed just before the panic may be untracked. Entries apply in order, so propose an
+        // empty entry as a barrier and stay closed until it resolves. This also gives the next epoch a higher
+        // index than this one.
         if let Some(epoch) = self.last_epoch {
             let header = EntryHeader { epoch, first: 1, count: 0, has_keys: false, parts: 1 };
             let proposal = self.log.propose(Bytes::new());

@@ -1,4 +1,4 @@
-//! Statements that take too long for the writer. They run on a thread of the pool, on a draft of their own.
+//! Runs statements that are too slow for the writer on a pool thread, each with its own draft.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The task around the writer: it takes jobs, proposes entries, and opens and closes with leadership.
+//! The writer task: receives jobs, proposes entries, and opens and closes as leadership changes.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -29,43 +29,39 @@ use crate::limits::{
 };
 use crate::state::ReplicaState;
 
-/// Holds a value while the writer may be open: from the moment when this node leads and has applied its whole
-/// log, until it stops leading. The value is the leadership and the index that was applied at that moment.
+/// Set from when this node is the leader and has applied its whole log until it steps down. Holds the
+/// leadership and the applied index at the start of that period.
 pub type ReadyReceiver = watch::Receiver<Option<(Leadership, LogIndex)>>;
 
-/// The log as the writer sees it. Tests and the simulator have logs of their own.
+/// The writer's interface to the log. Tests and the simulator provide their own implementations.
 pub trait ProposalLog: Send + Sync + 'static {
-    /// Hands an entry to the log. The future resolves when the entry is applied here, or with the reason why
-    /// not.
+    /// Proposes an entry. Resolves when it is applied locally or the proposal fails.
     fn propose(&self, payload: Bytes) -> Proposal;
     /// Returns the channel that says whether the writer may be open.
     fn ready(&self) -> ReadyReceiver;
-    /// Returns true if this node leads or may come to lead, as far as it knows.
+    /// Returns whether this node is or may become the leader.
     fn may_lead(&self) -> bool;
-    /// Returns why the log accepts no new entries at present, for example because the disk is full. Returns
-    /// None if it accepts them.
+    /// Returns why the log is currently rejecting entries, such as a full disk, or None if it accepts them.
     fn shortage(&self) -> Option<Arc<str>>;
 }
 
-/// The limits of a writer that depend on settings.
+/// The writer's configurable limits.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
-    /// While uncommitted entries have this many bytes, the writer runs no further statement.
+    /// The writer pauses while uncommitted entries total at least this size.
     pub uncommitted_bytes_max: usize,
-    /// New nodes and relationships get no lower ids than this.
+    /// The minimum id for new nodes and relationships.
     pub entity_id_min: u64,
-    /// The table of idempotency keys may take this much.
+    /// The size limit of the idempotency key table.
     pub retained_bytes_max: usize,
-    /// An entry that is not committed within this time is given up, and its clients are told that the outcome
-    /// is unknown.
+    /// If an entry does not commit within this time, its clients get an unknown outcome.
     pub commit_timeout: Duration,
     pub locks: LockSettings,
 }
 
-/// What the writer's task is told.
 pub(super) enum Message {
     Job(Job),
-    /// The session of this transaction has given it up.
+    /// The session rolled back this transaction.
     End(u64),
     /// The last turn ended with statements left in the queue.
     GoOn,
@@ -75,7 +71,7 @@ pub(super) enum Message {
     PoolDone(Box<PoolRun>, Result<WriteResult, Failed>),
 }
 
-/// The handle with which sessions use the writer. Cheap to clone.
+/// A session's handle to the writer. Cheap to clone.
 #[derive(Clone)]
 pub struct WriterHandle {
     sender: mpsc::UnboundedSender<Message>,
@@ -111,8 +107,7 @@ impl WriterHandle {
         Self { sender, metrics }
     }
 
-    /// Runs a job. Resolves when everything on which the answer rests is applied, or with the reason why
-    /// there is no answer.
+    /// Runs a job. Resolves when it is rejected or everything its result depends on is applied.
     pub async fn run(&self, kind: JobKind) -> Reply {
         let (job, reply) = Job::new(kind);
         self.metrics.statements.fetch_add(1, Ordering::Relaxed);
@@ -122,8 +117,8 @@ impl WriterHandle {
         reply.await.unwrap_or(Reply::Refused(Refusal::Unknown))
     }
 
-    /// Hands in auto-commit writes of one session. Each of them takes effect only if those before it have.
-    /// Each gets a reply, at the earliest when everything on which it rests is applied.
+    /// Submits a session's pipelined auto-commit writes. Each takes effect only if its predecessors do, and
+    /// gets its result once everything it depends on is applied.
     pub fn run_in_order(&self, statements: Vec<Arc<Statement>>) -> Receivers {
         self.metrics.statements.fetch_add(statements.len() as u64, Ordering::Relaxed);
         let Some((job, receivers)) = Job::in_order(statements) else { return Receivers::new() };
@@ -144,11 +139,10 @@ impl WriterHandle {
 pub(super) struct Sealed {
     header: EntryHeader,
     payload: Bytes,
-    /// The jobs that wait for the entry. If the entry has several parts, they are all with the last one.
+    /// The jobs waiting for the entry. For a multipart entry, they are attached to the last part.
     pub(super) waiters: Vec<Waiter>,
 }
 
-/// The state of the writer's task.
 pub(super) struct Writer {
     pub(super) host: Arc<dyn Host>,
     pub(super) log: Arc<dyn ProposalLog>,
@@ -161,26 +155,26 @@ pub(super) struct Writer {
     pub(super) pool: mpsc::WeakUnboundedSender<Message>,
     /// Each statement that runs on the pool has a clone of this.
     pool_threads: Arc<()>,
-    /// Parts of an entry that is too large to be proposed at once. While there are any, no statement runs,
-    /// because its own entry would only wait behind them.
+    /// The unproposed parts of a large entry. No statements run until these drain, since their entries would
+    /// only queue behind them.
     pub(super) sealed: VecDeque<Sealed>,
     pub(super) in_flight: InFlight,
     pub(super) bounds: Bounds,
-    /// The epoch that is open now, or was the last one.
+    /// The current or most recent epoch.
     pub(super) last_epoch: Option<WriterEpoch>,
     /// Whether the log may contain an entry of the last epoch.
     pub(super) appended: bool,
     /// Whether the last entry had more than one transaction.
     is_busy: bool,
-    /// After a refused proposal, the writer does not open before this moment.
+    /// The end of the backoff after a rejected proposal.
     pub(super) closed_until: Option<Instant>,
-    /// The number of panics of the writer's own code since the last commit.
+    /// The number of internal panics since the last commit.
     pub(super) panics_in_a_row: u32,
     pub(super) metrics: Arc<WriterMetrics>,
 }
 
 impl Writer {
-    /// Serves the writer until the node stops.
+    /// Runs the writer until the node stops.
     pub(super) async fn serve(&mut self) {
         let mut tick = None;
         loop {
@@ -198,8 +192,7 @@ impl Writer {
                         return;
                     }
                 }
-                // This branch is before the messages, so that the tick comes in time however many messages
-                // there are.
+                // Polled before messages so that they cannot starve the tick.
                 () = or_never(tick.as_mut()) => {
                     self.core.tick(self.host.now());
                     self.give_up_overdue();
@@ -232,16 +225,16 @@ impl Writer {
             && self.in_flight.len() < ENTRIES_IN_FLIGHT_MAX
     }
 
-    /// Returns the time at which a held-back entry is proposed at the latest.
+    /// Returns the deadline for proposing a delayed entry.
     fn next_entry_at(&self) -> Instant {
         self.in_flight.next_proposal_at().unwrap_or_else(|| self.host.now())
     }
 
-    /// Returns true if the entry that is being filled may be proposed now.
+    /// Returns whether the pending entry may be proposed now.
     ///
-    /// Few entries with many transactions cost less than many small ones. Two entries in flight keep the disk
-    /// busy, and further statements collect in the next one meanwhile. Where commits take long for other
-    /// reasons, such as distant members, more entries are proposed, but at a distance ([`InFlight::next_proposal_at`]).
+    /// A few large entries cost less than many small ones. Two in flight keep the disk busy while further
+    /// statements accumulate in the next. If commits are slow for other reasons, such as network latency,
+    /// more entries are proposed at intervals ([`InFlight::next_proposal_at`]).
     fn may_propose(&self) -> bool {
         let bytes = self.core.open.as_ref().map_or(0, |open| open.head.batch_bytes());
         match self.in_flight.len() {
@@ -255,8 +248,7 @@ impl Writer {
     async fn turn(&mut self) {
         self.drain();
         if !self.in_flight.is_empty() || self.is_busy {
-            // There are several writers. Sessions whose requests have arrived may run first, so that their
-            // statements join this entry.
+            // Writes are concurrent. Yield so that sessions with pending requests can join this entry.
             self.host.give_way().await;
             self.drain();
         }
@@ -276,8 +268,7 @@ impl Writer {
         self.propose();
         self.resolve_dependents();
         if self.core.open.is_some() && self.core.has_work() && self.has_room() {
-            // More is queued than one turn takes. The writer goes on after the messages that have arrived
-            // meanwhile.
+            // Jobs remain in the queue. Continue after handling pending messages.
             if let Some(sender) = self.pool.upgrade() {
                 drop(sender.send(Message::GoOn));
             }
@@ -287,8 +278,8 @@ impl Writer {
         }
     }
 
-    /// Returns true if statements may run. Their results are kept until they are committed, and that amount
-    /// is limited. If there is no room, the next outcome of an entry makes some.
+    /// Returns whether uncommitted data is below its limit, so that more statements may run. Resolving an
+    /// entry frees capacity.
     fn has_room(&self) -> bool {
         self.sealed.is_empty()
             && self.in_flight.len() < ENTRIES_IN_FLIGHT_MAX
@@ -357,7 +348,7 @@ impl Writer {
         }
     }
 
-    /// Seals the entry that is being filled and proposes it, if it may be proposed now.
+    /// Seals and proposes the pending entry if it is due.
     fn propose(&mut self) {
         if !self.sealed.is_empty() || !self.may_propose() {
             return;
@@ -413,8 +404,8 @@ impl Writer {
         }
     }
 
-    /// Drops the parts that were not proposed. An entry takes effect with its last part, so this entry
-    /// certainly never does. Returns the jobs that wait for it.
+    /// Drops the parts that were not proposed. An entry takes effect with its last part, so this entry never
+    /// does. Returns the jobs that wait for it.
     pub(super) fn drop_sealed(&mut self) -> Vec<Waiter> {
         std::mem::take(&mut self.sealed).into_iter().flat_map(|sealed| sealed.waiters).collect()
     }
@@ -426,7 +417,7 @@ impl Writer {
             (Some((leader, _)), Some(epoch)) if epoch.leader == leader => {}
             (Some((leader, index)), None) => self.try_open(leader, index),
             (_, Some(epoch)) => {
-                // Proposals in flight keep their waiters, because their outcomes still come.
+                // Proposals in flight keep their waiters, because their outcomes will still arrive.
                 self.close(epoch);
                 if let Some((leader, index)) = ready {
                     self.try_open(leader, index);
@@ -439,8 +430,8 @@ impl Writer {
         }
     }
 
-    /// Refuses the jobs in the queue if another node leads, or if there has been no leader for too long.
-    /// Their sessions then turn to the next leader.
+    /// Rejects queued jobs if another node is the leader or there has been none for too long. Their sessions
+    /// retry on the next leader.
     fn give_up_queue(&mut self) {
         let may_lead = self.log.may_lead();
         let shortage = self.log.shortage();
@@ -458,7 +449,7 @@ impl Writer {
         }
     }
 
-    /// Opens the writer, unless something that it has proposed before is not resolved yet.
+    /// Opens the writer unless an earlier proposal is unresolved.
     fn try_open(&mut self, leader: Leadership, index: LogIndex) {
         if self.closed_until.is_some() {
             return;
@@ -480,8 +471,7 @@ impl Writer {
         self.metrics.epochs.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Ends the writer when the node stops. Jobs that wait are refused. Those that are already proposed are
-    /// told that the outcome is unknown.
+    /// Shuts down the writer. Queued jobs are rejected, and proposed jobs get an unknown outcome.
     pub(super) fn stop(mut self) {
         if let Some(epoch) = self.core.open.as_ref().map(|open| open.head.epoch()) {
             self.close(epoch);
@@ -495,7 +485,7 @@ impl Writer {
     }
 }
 
-/// Waits until the sleep ends, or for ever if there is none.
+/// Waits until the sleep ends, or forever if there is none.
 async fn or_never(sleep: Option<impl Future<Output = ()>>) {
     match sleep {
         Some(sleep) => sleep.await,

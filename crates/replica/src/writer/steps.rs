@@ -31,8 +31,8 @@ impl OpenEpoch {
         if transaction.is_expired.load(Ordering::Relaxed) { Err(Refusal::IdleTimeout) } else { Ok(()) }
     }
 
-    /// Returns the lock that the result of a statement meets, and the statement's changes.
-    /// `request` has what is not part of the result.
+    /// Returns the lock that conflicts with a statement's result, and the statement's changes. `request`
+    /// supplies the remaining inputs.
     pub(super) fn blocker(
         &self,
         job: &Job,
@@ -52,7 +52,7 @@ impl OpenEpoch {
         Some((self.locks.blocker(job.id, &request)?, changes))
     }
 
-    /// Adds the reads and effects of a statement to its explicit transaction, and to the lock of that.
+    /// Adds a statement's reads and effects to its explicit transaction and the transaction's lock.
     fn extend(
         &mut self,
         job: &mut Job,
@@ -67,8 +67,8 @@ impl OpenEpoch {
         transaction.effects.extend(std::mem::take(&mut result.effects));
         transaction.builds.append(&mut result.builds);
         result.changes = None;
-        // Every statement would have to test the changes of a large transaction. Its COMMIT waits for readers instead,
-        // and so does that of a schema change, which would block whole labels.
+        // Every statement would have to test the changes of a large transaction. Its COMMIT waits for readers
+        // instead, and so does a schema change, which would block whole labels.
         let changes = (is_locking && !transaction.is_large() && !transaction.changes_schema()).then(|| {
             self.held_changes(&mut None, &transaction.effects, &transaction.before, &transaction.draft)
         });
@@ -98,7 +98,7 @@ impl Core {
         let Some(open) = &mut self.open else { return self.requeue(job) };
         let JobKind::Step { statement, transaction } = &mut job.kind else { return };
         let statement = Arc::clone(statement);
-        // Until its first answer, a transaction can begin again in any epoch.
+        // Until it returns its first result, a transaction can restart in any epoch.
         let mut transaction = match transaction.take().filter(|transaction| transaction.answered > 0) {
             Some(transaction) => transaction,
             None => {

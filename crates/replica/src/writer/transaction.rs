@@ -1,4 +1,4 @@
-//! A transaction that runs on a draft of its own: an explicit one, or an auto-commit write on the pool.
+//! A transaction that runs on a private draft: an explicit one, or an auto-commit write on the pool.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -51,7 +51,7 @@ impl Invalidation {
     }
 }
 
-/// Between statements its session keeps it; during a statement the writer has it.
+/// Owned by the session between statements and by the writer during a statement.
 pub struct Transaction {
     pub(super) id: u64,
     /// The number of the epoch to which it belongs. When that epoch ends, the transaction cannot continue.
@@ -68,12 +68,12 @@ pub struct Transaction {
     pub(super) estimated_at_bytes: Option<u64>,
     /// The cancel flag and the deadline of its last statement, which also apply to COMMIT.
     pub(super) interrupts: Option<(CancelFlag, Option<Instant>)>,
-    /// Those of all its effects, from its COMMIT on.
+    /// The changes of all its effects, computed at COMMIT.
     pub(super) changes: Option<ChangeSet>,
-    /// How often its commit has moved it to a newer head, and why that has failed.
+    /// The number of rebases during commit, and the error if one failed.
     pub(super) rebases: u32,
     pub(super) rebuild_error: Option<ExecError>,
-    /// How many of those moves have rebuilt the whole draft, other than for a new index.
+    /// How many of those rebases rebuilt the whole draft, other than for a new index.
     pub(super) rebuilds: u32,
     /// The previous snapshot and the commits since, if the draft can catch up by applying those.
     catch_up: Option<Box<(Draft, Vec<Effects>)>>,
@@ -85,7 +85,7 @@ pub struct Transaction {
     /// The other reads, under snapshot isolation. They only keep the snapshot from advancing.
     pub(super) snapshot_reads: ReadSet,
     pub(super) checkpoints: Checkpoints,
-    /// Against how many changes its statements were validated since the snapshot last advanced.
+    /// The number of changes validated against since the snapshot last advanced.
     pub(super) changes_tested: usize,
     /// Why its snapshot can no longer advance.
     pub(super) pinned_by: Option<Invalidation>,
@@ -97,10 +97,10 @@ pub struct Transaction {
     pub(super) plans: Vec<u64>,
     /// The plan and the reads of its first statements with update locks.
     pub(super) contended: Vec<(u64, ReadSet)>,
-    /// That of its last statement, which decides what an error may reveal.
+    /// The last statement's context, which determines what errors may reveal.
     pub(super) security: SecurityContext,
     pub(super) listing: TransactionListing,
-    /// The number of its statements that have been answered. Their results are known outside the writer.
+    /// The number of statements whose results have left the writer.
     pub(super) answered: u32,
     /// The draft was discarded, and lacks the effects.
     pub(super) needs_rebuild: bool,
@@ -108,19 +108,20 @@ pub struct Transaction {
     pub(super) run_time: Duration,
     /// The client's idempotency key.
     pub(super) client_key: Option<Arc<str>>,
-    /// What its statements were answered so far (`crate::answer`). It is kept only with an idempotency key.
+    /// The encoded results so far (`crate::answer`). Only stored with an idempotency key.
     pub(super) answers: Vec<u8>,
-    /// The decisions that have admitted its statements. All of them must still hold at COMMIT.
+    /// The authorizations of its statements, all of which must still be valid at COMMIT.
     pub(super) authorizations: Vec<Arc<dyn Authorization>>,
     /// An estimate of the memory that its changes take.
     pub(super) changes_bytes: usize,
     /// The measured memory of the pages that `draft` does not share with `before`. A change of one value copies a whole page.
     pub(super) draft_bytes: isize,
-    /// The view that the rows or the lock of the last statement keep. The next one copies pages from it, and dropping it then shows what that has freed.
+    /// The view pinned by the last statement's rows or lock. The next statement copies pages from it, so
+    /// dropping it afterward measures the freed memory.
     pub(super) last_view: Option<View>,
     /// Whether its idempotency key is recorded even if it changes nothing.
     pub(super) takes_key: bool,
-    /// Who runs it, as its first write has said, with the metadata that its statements have added.
+    /// The origin of its first write, plus metadata added by its statements.
     pub(super) origin: Origin,
 }
 
@@ -223,7 +224,7 @@ impl Transaction {
             between.filter(|_| !self.needs_memory_check).map(|between| Box::new((previous, between)));
     }
 
-    /// Makes the draft follow after [`Transaction::rebase`]. `last` has the effects of an auto-commit write.
+    /// Updates the draft after [`Transaction::rebase`]. `last` has the effects of an auto-commit write.
     pub(super) fn finish_rebase(&mut self, last: &[Effect]) {
         if let Some((previous, between)) = self.catch_up.take().map(|boxed| *boxed) {
             let (draft, between) =
@@ -236,12 +237,12 @@ impl Transaction {
         self.rebuild_error = self.rebuild(last).err();
     }
 
-    /// Frees the draft. The next statement builds it again from the snapshot and the effects.
+    /// Frees the draft. The next statement rebuilds it from the snapshot and the effects.
     pub(super) fn discard_draft(&mut self) {
         (self.needs_rebuild, self.last_view, self.draft) = (true, None, self.before.clone());
     }
 
-    /// Keeps what `contention.rs` needs to learn from the outcome.
+    /// Records what `contention.rs` needs to learn from the outcome.
     pub(super) fn note_plan(&mut self, plan: u64, contended: Option<&ReadSet>) {
         if self.plans.len() < CONTENDED_PLANS_PER_TRANSACTION_MAX && !self.plans.contains(&plan) {
             self.plans.push(plan);
@@ -279,7 +280,7 @@ impl Transaction {
         Ok(result)
     }
 
-    /// Builds a discarded draft again from the snapshot, the effects, and those of a last statement.
+    /// Rebuilds a discarded draft from the snapshot, the effects, and any final statement's effects.
     fn rebuild(&mut self, last: &[Effect]) -> Result<(), ExecError> {
         if !std::mem::take(&mut self.needs_rebuild) {
             return Ok(());
@@ -307,7 +308,7 @@ impl Transaction {
         })
     }
 
-    /// Explains an invalidation, as far as the user may see its cause.
+    /// Explains an invalidation without revealing data hidden from the user.
     pub(super) fn explain(&self, cause: &Invalidation, head: &Draft) -> String {
         match cause {
             Invalidation::Conflict(conflict) => {
@@ -365,7 +366,7 @@ impl Transaction {
         self.id
     }
 
-    /// Returns the number of the last transaction on which its draft rests.
+    /// Returns the number of the last transaction in its snapshot.
     pub(super) fn base(&self) -> u64 {
         self.before.transaction_number()
     }

@@ -123,7 +123,7 @@ impl OpenEpoch {
         }
     }
 
-    /// Comes before each statement. Tokens and ids are not part of the snapshot.
+    /// Runs before each statement. Tokens and ids are not part of the snapshot.
     fn prepare(&mut self, transaction: &mut Transaction) {
         transaction.adopt_tokens(self.head.draft());
         let (node, relationship) = self.head.reserved();

@@ -1,4 +1,4 @@
-//! What happens to a job that cannot proceed: it waits, runs again, or is aborted.
+//! Handles blocked jobs, which wait, rerun or abort.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::engine::WriteResult;
 use crate::limits::RERUNS_MAX;
 
 impl Core {
-    /// Parks a job whose result has met a lock.
+    /// Parks a job whose result conflicts with a lock.
     pub(super) fn wait(&mut self, mut job: Job, wait: LockWait) {
         self.metrics.lock_waits.fetch_add(u64::from(job.attempts.waits == 0), Ordering::Relaxed);
         job.attempts.waits += 1;
@@ -30,7 +30,8 @@ impl Core {
         job.attempts.wanted = if let WaitCause::Key(key) = wait.cause { Some(key) } else { None };
         open.locks.park(wait, job);
         let cycle = open.locks.cycle(id);
-        // An optional wait is given up. Otherwise the victim is the transaction that loses least, and then the youngest.
+        // Prefer cancelling an optional wait. Otherwise the victim is the transaction with the least work to
+        // lose, then the youngest.
         let loss = |job: &Job| {
             (
                 matches!(job.kind, JobKind::Commit { .. }),
@@ -90,8 +91,9 @@ impl Core {
         Some(lock)
     }
 
-    /// Keeps the place in the queue of a job that is about to wait. The first wait of a short statement needs none, because woken
-    /// jobs run before new ones. Returns whether the job has a pending lock for this result.
+    /// Reserves the queue position of a job that is about to wait. The first wait of a short statement needs
+    /// none, because woken jobs run before new ones. Returns whether the job has a pending lock for this
+    /// result.
     pub(super) fn keep_place(
         &mut self,
         job: &mut Job,
@@ -110,7 +112,7 @@ impl Core {
         false
     }
 
-    /// Runs a statement again whose own reads have failed validation.
+    /// Reruns a statement whose own reads failed validation.
     pub(super) fn rerun_after(
         &mut self,
         cause: &Invalidation,
@@ -143,17 +145,18 @@ impl Core {
         self.woken.push_back(job);
     }
 
-    /// Ends a transaction whose client has seen results that no longer hold.
+    /// Aborts a transaction whose client has seen results that are no longer valid.
     pub(super) fn abort(&mut self, job: Job, transaction: &Transaction, cause: &Invalidation) {
         let refusal = self.record_abort(transaction, cause);
         self.give_up(job, refusal);
     }
 
-    /// Learns from an abort, and returns its error.
+    /// Records an abort for contention tracking and returns its error.
     pub(super) fn record_abort(&mut self, transaction: &Transaction, cause: &Invalidation) -> Refusal {
         let Some(open) = &mut self.open else { return Refusal::LostBase };
         self.metrics.conflicts.fetch_add(1, Ordering::Relaxed);
-        // Under snapshot isolation, the read to lock is the one of the same data, or else the one that has pinned the snapshot.
+        // Under snapshot isolation, lock the read of the conflicting data, or else the read that pinned the
+        // snapshot.
         let unvalidated = Validator::new(&transaction.snapshot_reads, &transaction.before, open.head.draft());
         let same_data =
             cause.conflict().zip(unvalidated).and_then(|(conflict, reads)| reads.test(conflict.change));
@@ -165,7 +168,7 @@ impl Core {
         Refusal::Outdated(transaction.explain(cause, open.head.draft()) + "; nothing was committed")
     }
 
-    /// Applies the idle timeout to the holders of locks, and then the lock timeout to those who still wait.
+    /// Applies the idle timeout to lock holders, then the lock timeout to the remaining waiters.
     pub(super) fn expire_locks(&mut self, now: Instant) {
         for id in self.open.as_mut().map(|open| open.locks.expire(now)).unwrap_or_default() {
             self.end(id);

@@ -1,13 +1,14 @@
-//! Decides who may ask for what over HTTP.
+//! HTTP access control.
 //!
-//! - The Host header has to name this node, and the Origin header, if there is one, has to be the same host. This
-//!   stops pages in somebody's browser: those of other sites, and those whose own host name was made to point to
-//!   the address of this node.
-//! - Metrics, health and the console's files are for everybody. If clients have to log on, everything else needs a
-//!   user (HTTP Basic, or Bearer with a token) with the privilege SHOW SERVERS, changes need SERVER MANAGEMENT, and copies of
-//!   databases need BACKUP.
-//! - A query logs on in its own session (`query`). If it needs a password, it may name any host, such as a load balancer.
-//! - A node whose lease on its copy of `system` has ended shows users only `/status`, which operators need to repair the cluster.
+//! - The Host header must identify this node, and any Origin header must match it. This blocks cross-site
+//!   requests and DNS rebinding.
+//! - Metrics, health checks and console assets are public. With authentication enabled, everything else
+//!   requires HTTP Basic or Bearer credentials and a privilege: SHOW SERVERS to read, SERVER MANAGEMENT to
+//!   make changes, and BACKUP to download databases.
+//! - A query authenticates in its own session (`query`). If a password is required, any Host is accepted,
+//!   such as a load balancer's.
+//! - A node whose `system` lease has expired serves users only `/status`, which operators need to repair the
+//!   cluster.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -32,10 +33,10 @@ use crate::web_pages::is_own_name;
 
 pub const BASIC_CHALLENGE: &str = "Basic realm=\"samyama\", charset=\"UTF-8\"";
 
-/// The parts of a request that tell who asks.
+/// The parts of a request that identify the caller.
 pub struct RequestOrigin {
     is_change: bool,
-    /// Whether the client may have reached this node by another name than its own.
+    /// Whether the Host header may differ from this node's name.
     may_name_any_host: bool,
     needs_lease: bool,
     /// None if no user is needed.
@@ -46,7 +47,7 @@ pub struct RequestOrigin {
     peer: Option<SocketAddr>,
 }
 
-/// What allows a request. It demands nothing if nobody has to log on.
+/// A request's authorization. Empty if authentication is disabled.
 pub struct Permission(Option<Demand>);
 
 struct Demand {
@@ -57,7 +58,7 @@ struct Demand {
 }
 
 impl Permission {
-    /// Returns the name of the user who asks, which is empty if nobody has to log on.
+    /// Returns the caller's user name, which is empty if authentication is disabled.
     pub fn user(&self) -> &str {
         self.0.as_ref().map_or("", |demand| demand.identity.principal().name())
     }
@@ -97,7 +98,7 @@ impl RequestOrigin {
         }
     }
 
-    /// Returns what allows the request, or the answer to it if it is refused.
+    /// Authorizes the request, or returns the error response.
     pub async fn check(&self, handlers: &Handlers) -> Result<Permission, Response<Full<Bytes>>> {
         let (system, security) = (handlers.node_context.system(), &handlers.node_context.security);
         let audit = |event, user: &str, why: &str| {
@@ -105,8 +106,8 @@ impl RequestOrigin {
         };
         self.check_trust(handlers).map_err(|why| text(StatusCode::FORBIDDEN, format!("{why}\n")))?;
         let requires_logon = security.requires_logon();
-        // A node that waits to be added to a cluster knows no users. It has no data either, and whoever adds it has
-        // to read its status.
+        // A node waiting to join a cluster has no users and no data, and the operator adding it must read its
+        // status.
         let is_waiting = system.raft.status().membership_state == MembershipState::Waiting;
         let Some(action) = self.action.filter(|_| requires_logon && (self.is_change || !is_waiting)) else {
             return Ok(Permission(None));
@@ -128,7 +129,7 @@ impl RequestOrigin {
         let permission =
             Permission(Some(Demand { identity, action, needs_lease: self.needs_lease, node_context }));
         let mut checked = permission.check();
-        // The user may have got the privilege on another node a moment ago.
+        // The privilege may have just been granted on another node.
         if checked.is_err() && security.authority.catch_up(CATCH_UP_TIMEOUT).await {
             checked = permission.check();
         }
@@ -139,13 +140,12 @@ impl RequestOrigin {
         Err(text(status, format!("{message}\n")))
     }
 
-    /// Returns what the client has sent to log on.
     pub fn credentials(&self) -> Auth {
         let header = self.authorization.as_deref();
         header.and_then(|header| basic(header).or_else(|| bearer(header))).unwrap_or_else(Auth::none)
     }
 
-    /// Fails with the reason if the request is not trusted, and writes that into the audit log.
+    /// Rejects and audits an untrusted request.
     pub fn check_trust(&self, handlers: &Handlers) -> Result<(), &'static str> {
         let Some(why) = self.not_trusted(handlers) else { return Ok(()) };
         let audit = &handlers.node_context.security.audit;
@@ -153,7 +153,7 @@ impl RequestOrigin {
         Err(why)
     }
 
-    /// Returns why the request is not trusted, whoever asks. Returns None if it is.
+    /// Returns why the request is untrusted regardless of its credentials, if it is.
     fn not_trusted(&self, handlers: &Handlers) -> Option<&'static str> {
         let named = match &self.host {
             Some(host) => host.as_str(),
@@ -161,7 +161,7 @@ impl RequestOrigin {
             None if !self.is_change => return None,
             None => "",
         };
-        // A page whose name was made to point to this node has no password.
+        // A DNS rebinding attacker has no password.
         let is_any_name_safe = self.may_name_any_host && handlers.node_context.security.requires_logon();
         if !is_any_name_safe
             && !is_own_name(named, &handlers.node_context.system().raft.status().address.http)
@@ -197,7 +197,7 @@ fn log_on(why: &str) -> Response<Full<Bytes>> {
     response
 }
 
-/// Reads an Authorization header of the scheme Basic.
+/// Parses a Basic Authorization header.
 fn basic(header: &str) -> Option<Auth> {
     let (scheme, encoded) = header.split_once(' ')?;
     let decoded = STANDARD_PAD_INDIFFERENT.decode(encoded.trim()).ok()?;
@@ -209,7 +209,7 @@ fn basic(header: &str) -> Option<Auth> {
     })
 }
 
-/// Reads an Authorization header of the scheme Bearer.
+/// Parses a Bearer Authorization header.
 fn bearer(header: &str) -> Option<Auth> {
     let (scheme, token) = header.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| Auth {

@@ -1,11 +1,11 @@
-//! What operators may do over HTTP: `POST /leadership/transfer` and `POST /leadership/transfer/ID`, and
-//! `POST /members/add`, `/members/promote` and `/members/remove` (`members.rs`), `POST /seed` (`seed.rs`),
-//! `POST /backup/DATABASE/GROUP` (`backup.rs`), `POST /archive` and `/history/DATABASE/GROUP/AFTER` (`archive.rs`), and
-//! `POST /rebuild/DATABASE`.
+//! Administration endpoints: `POST /leadership/transfer` and `POST /leadership/transfer/ID`, and `POST
+//! /members/add`, `/members/promote` and `/members/remove` (`members.rs`), `POST /seed` (`seed.rs`), `POST
+//! /backup/DATABASE/GROUP` (`backup.rs`), `POST /archive` and `/history/DATABASE/GROUP/AFTER` (`archive.rs`),
+//! and `POST /rebuild/DATABASE`.
 //!
-//! `access.rs` has checked who asks, and does so again after a body has arrived, because the client decides when that is.
-//! In addition, a request needs the header `X-Samyama-Request`. A page of another
-//! origin may only send that header if the node allows it when the browser asks, and the node never does.
+//! `access.rs` authorizes the caller, and does so again once the body arrives because the client can delay
+//! it. Requests also need the `X-Samyama-Request` header. A cross-origin page can only send it after a CORS
+//! preflight, which the node never approves.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ use super::routes::PostRoute;
 use super::{Answer, Handlers, NOT_SERVED, archive, backup, json, members, refused, seed, served, text};
 use crate::limits::TRANSFER_TIMEOUT;
 
-/// The header that says that the request was made on purpose.
+/// The CSRF protection header.
 const PURPOSE: &str = "x-samyama-request";
 
 pub async fn answer(
@@ -76,7 +76,7 @@ pub async fn answer(
     response.map(Either::Left)
 }
 
-/// Gives up this node's quarantined copy of a database. The node then gets a new one, in the background.
+/// Discards the local quarantined replica of a database and rebuilds it in the background.
 fn rebuild(handlers: &Handlers, name: &str) -> Response<Full<Bytes>> {
     let group =
         match handlers.node_context.catalog().databases.get(name).filter(|record| !record.is_composite()) {

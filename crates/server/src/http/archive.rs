@@ -1,4 +1,4 @@
-//! What `samyama archive` asks each member for (`docs/format/archive.md`).
+//! The endpoints used by `samyama archive` (`docs/format/archive.md`).
 //!
 //! Neither request needs a read index, so an idle group stays idle: whatever a member has applied is committed. Databases are named
 //! as in `backup.rs`.
@@ -24,16 +24,16 @@ use super::routes::PostRoute;
 use super::{HEAD_TIMEOUT, Handlers, json, refused};
 
 const BODY_BYTES_MAX: usize = 1 << 20;
-/// An answer ends with the segment that makes it this long.
+/// A response ends with the segment that reaches this size.
 const RUN_BYTES_TARGET: usize = 8 << 20;
-/// An archiver repeats its requests every second. The audit log gets each of them once in this time.
+/// The archiver polls every second, so identical requests are audited once per interval.
 const AUDIT_INTERVAL: Duration = Duration::from_secs(600);
 const AUDITED_MAX: usize = 4_096;
 
 /// The user, the address, and the route with its database.
 type RequestKey = (String, Option<IpAddr>, Option<PostRoute>, String);
 
-/// When the audit log last got each request.
+/// When each request was last audited.
 #[derive(Default)]
 pub struct RepeatedRequests(Mutex<HashMap<RequestKey, Instant>>);
 
@@ -59,19 +59,19 @@ impl RepeatedRequests {
     }
 }
 
-/// Returns the histories of the databases whose copy on this node can be trusted, by their names.
+/// Returns the histories of healthy local replicas, by database name.
 fn offers(handlers: &Handlers) -> BTreeMap<Arc<str>, Offer> {
     let node_context = &handlers.node_context;
     let open =
         node_context.databases().into_iter().filter(|one| !one.is_composite()).map(|one| Offer::of(&one));
-    // A database that was opened again comes later, and replaces its closed history.
+    // A reopened database comes later and overrides its closed history.
     let all = node_context.closed_histories.offers().into_iter().chain(open);
     all.filter(|one| node_context.quarantined(one.group).is_none())
         .map(|one| (Arc::clone(&one.name), one))
         .collect()
 }
 
-/// Takes the last archived transaction of each database, and answers with the range of each history.
+/// Takes the last archived transaction of each database, and responds with the range of each history.
 pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incoming) -> Response<Full<Bytes>> {
     let body = tokio::time::timeout(HEAD_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await;
     if let Err(refusal) = origin.check(handlers).await {

@@ -1,7 +1,7 @@
-//! `POST /backup/DATABASE/GROUP` sends this node's copy of a database (`docs/format/cluster_backup.md`).
+//! `POST /backup/DATABASE/GROUP` streams the local replica of a database (`docs/format/cluster_backup.md`).
 //!
-//! The copy of a running database is its graph after a read index, so it contains every write that was acknowledged before the
-//! request. The Raft group in the path tells the database from an earlier or later one with its name.
+//! A running database is backed up after a read index, so the backup includes every write acknowledged before
+//! the request. The Raft group in the path distinguishes databases that reuse a name.
 
 use std::convert::Infallible;
 use std::io::{self, Write};
@@ -27,14 +27,14 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use super::access::Permission;
 use super::{Handlers, refused};
 
-/// The largest number of copies that a node sends at a time. Each keeps a thread, and a view or the end of a log.
+/// The maximum number of concurrent downloads. Each holds a thread and a view or log tail.
 pub const DOWNLOADS_MAX: usize = 4;
-/// A client that takes nothing for this long is given up.
+/// A client that reads nothing for this long is disconnected.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 const PIECE_BYTES_MAX: usize = 256 * 1024;
-/// The header of the answer for a stopped database. Its value is `term/node/index`, or empty if the copy has no entry.
+/// The response header for a stopped database: `term/node/index`, or empty if the log has no entries.
 const LAST_ENTRY: &str = "x-samyama-last-entry";
-/// The header of the answer for a running database. Its value is in microseconds since 1970.
+/// The response header for a running database, in microseconds since the Unix epoch.
 const COMMIT_TIME: &str = "x-samyama-commit-time";
 
 type Refusal = Response<Full<Bytes>>;
@@ -72,7 +72,7 @@ pub(super) fn slot(handlers: &Handlers) -> Result<OwnedSemaphorePermit, Refusal>
         .map_err(|_| not_now("too many backups are in progress on this node"))
 }
 
-/// Sends what `write` writes in the background, as long as its user has the permission.
+/// Streams the output of `write` in the background while the user remains authorized.
 pub(super) fn send(
     write: impl FnOnce(&mut Output) -> io::Result<()> + Send + 'static,
     slot: OwnedSemaphorePermit,
@@ -82,7 +82,7 @@ pub(super) fn send(
     let ((encoder, mut encoded), (sender, pieces)) = (mpsc::channel(2), mpsc::channel(2));
     let named = named.to_owned();
     tokio::task::spawn_blocking(move || {
-        // A panic can be contained here, because the copy is only read. The client finds the stream cut short.
+        // Unwind-safe because the replica is only read. The client sees a truncated stream.
         let written = panics::contained(|| {
             let mut out = Output::with_capacity(PIECE_BYTES_MAX, PieceWriter(encoder));
             write(&mut out)?;
@@ -135,7 +135,8 @@ async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<
         return Err(not_now("its replica is being closed, or is catching up"));
     }
     let position = database.replica.history.lock().position(published.view.transaction_number());
-    // If the history has moved on already, the present is the only time by which that transaction was certainly committed.
+    // If the history has evicted the transaction, the current time is the only known upper bound on its
+    // commit time.
     Ok(DatabaseCopy::Running(
         published.view.clone(),
         position.map_or_else(|| microseconds(now_ns()), |last| last.commit_us),
@@ -158,7 +159,7 @@ impl DatabaseCopy {
 
 type Output = io::BufWriter<PieceWriter>;
 
-/// Passes bytes on from a thread that may block.
+/// Forwards bytes from a blocking thread.
 pub(super) struct PieceWriter(mpsc::Sender<Bytes>);
 
 impl Write for PieceWriter {
@@ -173,7 +174,7 @@ impl Write for PieceWriter {
     }
 }
 
-/// The body of the answer. It also ends after an error, so the client has to check that the copy is complete.
+/// The response body. It also ends on error, so the client must verify that the backup is complete.
 pub struct Download(mpsc::Receiver<Bytes>);
 
 impl Body for Download {

@@ -1,7 +1,7 @@
-//! The console, a web page at `/console/`. It speaks Bolt over WebSocket like any other client, so HTTP only serves
-//! its files and says where Bolt is.
+//! The console, a web page at `/console/`. It speaks Bolt over WebSocket like any other client, so HTTP only
+//! serves its files and advertises the Bolt address.
 //!
-//! The files are in a directory that Python names when the node starts. They are built by `npm` and may be missing.
+//! Python supplies the asset directory at startup. The assets are built by `npm` and may be missing.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -23,10 +23,10 @@ use super::{Handlers, discovery, header, json, text};
 
 const SETTINGS: &str = "settings.json";
 const INDEX: &str = "index.html";
-/// The files in this folder have a hash of their content in their names, so browsers may keep them.
+/// Files in this directory have content-hashed names, so browsers may cache them.
 const HASHED: &str = "assets/";
 
-/// The types of the files that a web page consists of, by the ends of their names.
+/// Media types by file extension.
 const TYPES: [(&str, &str); 12] = [
     ("html", "text/html; charset=utf-8"),
     ("js", "text/javascript; charset=utf-8"),
@@ -42,7 +42,7 @@ const TYPES: [(&str, &str); 12] = [
     ("txt", "text/plain; charset=utf-8"),
 ];
 
-/// What a browser shows if the console was not built.
+/// The page shown if the console was not built.
 const MISSING: &str = "<!doctype html>
 <html lang=\"en\">
 <meta charset=\"utf-8\">
@@ -58,7 +58,7 @@ PyPI and an npm registry.</p>
 </html>
 ";
 
-/// Answers `GET /`. Leads browsers to the console. Programs get the discovery document.
+/// Handles `GET /`: redirects browsers to the console and serves the discovery document to other clients.
 pub fn entrance(handlers: &Handlers, request: &Request<Incoming>) -> Response<Full<Bytes>> {
     let accepted = header(request.headers(), ACCEPT);
     let mut response = if accepted.contains("text/html") {
@@ -70,14 +70,14 @@ pub fn entrance(handlers: &Handlers, request: &Request<Incoming>) -> Response<Fu
     response
 }
 
-/// Leads to the console from a path beside it, also if a proxy has put something in front of the path.
+/// Redirects to the console with a relative URL, which also works behind a proxy that adds a path prefix.
 pub fn redirect() -> Response<Full<Bytes>> {
     let mut response = text(StatusCode::FOUND, "The console is at /console/\n".into());
     response.headers_mut().insert(LOCATION, HeaderValue::from_static("console/"));
     response
 }
 
-/// Answers a request for a path below `/console/`.
+/// Handles requests under `/console/`.
 pub async fn answer(handlers: &Handlers, request: &Request<Incoming>, name: &str) -> Response<Full<Bytes>> {
     if name == SETTINGS {
         return json(settings(handlers, header(request.headers(), HOST)));
@@ -94,7 +94,7 @@ pub async fn answer(handlers: &Handlers, request: &Request<Incoming>, name: &str
         _ => text(StatusCode::NOT_FOUND, "the console has no such file\n".into()),
     });
     let headers = response.headers_mut();
-    // A page that was changed by somebody else can neither load a program nor send anything to another place.
+    // Prevents injected content from loading scripts or exfiltrating data.
     let policy = format!(
         "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data: blob:; \
          font-src 'self' data:; worker-src 'self' blob:; manifest-src 'self'; connect-src 'self' {}; \
@@ -112,7 +112,7 @@ pub async fn answer(handlers: &Handlers, request: &Request<Incoming>, name: &str
     response
 }
 
-/// Tells the page where Bolt is, and how it has to connect.
+/// Returns the console's Bolt connection settings.
 fn settings(handlers: &Handlers, host: &str) -> String {
     json!({
         "version": env!("CARGO_PKG_VERSION"),
@@ -128,8 +128,8 @@ fn settings(handlers: &Handlers, host: &str) -> String {
     .to_string()
 }
 
-/// Returns the address of Bolt on the host by which the page was reached. That host works for this browser, which is
-/// not certain of the address that the node has among its members.
+/// Returns the Bolt address on the host that served the page. The browser can reach that host, but possibly
+/// not the node's cluster address.
 pub fn bolt_address(handlers: &Handlers, host: &str) -> String {
     let own = handlers.node_context.system().raft.status().address.bolt;
     match (host_of(host), own.rsplit_once(':')) {
@@ -138,12 +138,12 @@ pub fn bolt_address(handlers: &Handlers, host: &str) -> String {
     }
 }
 
-/// Returns the addresses of all members as the Content-Security-Policy names them.
+/// Returns the addresses of all members as Content-Security-Policy sources.
 fn bolt_sources(handlers: &Handlers, host: &str) -> String {
     let members = handlers.node_context.system().raft.status().members;
     let mut addresses: Vec<String> = members.into_iter().map(|member| member.address.bolt).collect();
     addresses.push(bolt_address(handlers, host));
-    // The policy has no way to write an IPv6 address.
+    // CSP cannot express IPv6 addresses.
     if addresses.iter().any(|address| address.contains('[')) {
         return "ws: wss:".into();
     }
@@ -152,14 +152,14 @@ fn bolt_sources(handlers: &Handlers, host: &str) -> String {
     addresses.iter().map(|address| format!("ws://{address} wss://{address}")).collect::<Vec<_>>().join(" ")
 }
 
-/// Returns true if this can only name a file of the console. Nothing leads out of the directory: a part may not begin
-/// with a dot, and there are neither empty parts nor escapes.
+/// Returns whether the name is safe from path traversal: no segment is empty, starts with a dot or contains
+/// escapes.
 fn is_file_name(name: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
     name.split('/').all(|part| !part.is_empty() && !part.starts_with('.') && part.bytes().all(is_plain))
 }
 
-/// Returns a file in the smallest form that the browser accepts. Returns None if there is no such file.
+/// Returns a file in the smallest encoding that the browser accepts. Returns None if there is no such file.
 async fn file(directory: &Path, name: &str, accepted: &str) -> Option<Response<Full<Bytes>>> {
     for (encoding, ending) in [("br", ".br"), ("gzip", ".gz")] {
         let is_accepted = accepted.split(',').any(|one| one.trim() == encoding);

@@ -1,5 +1,4 @@
-//! What tools for Neo4j ask before they send queries: the discovery document at `/`, and the probes `/db/NAME/cluster/*` for load
-//! balancers.
+//! Neo4j-compatible discovery: the document at `/` and the load balancer probes at `/db/NAME/cluster/*`.
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -11,7 +10,7 @@ use serde_json::json;
 use super::routes::Probe;
 use super::{Handlers, NOT_SERVED, console, json, status, text};
 
-/// Returns the addresses of this node under the name by which the client has reached it.
+/// Returns this node's addresses, using the host name from the request.
 pub fn document(handlers: &Handlers, host: &str) -> Response<Full<Bytes>> {
     let bolt = console::bolt_address(handlers, host);
     let own = handlers.node_context.system().raft.status().address.http;
@@ -29,7 +28,8 @@ pub fn document(handlers: &Handlers, host: &str) -> Response<Full<Bytes>> {
     json(document.to_string())
 }
 
-/// Answers `true` if this node can serve the database in the role that is asked for, and else `false` with the status 404.
+/// Responds with `true` if this node can serve the database in the requested role, and otherwise with 404 and
+/// `false`.
 pub async fn probe(handlers: &Handlers, probe: Probe, name: &str) -> Response<Full<Bytes>> {
     let is_ready = status::not_ready(handlers, Some(name)).await.is_none();
     let leads = matches!(handlers.node_context.database(name), DatabaseLookup::Open(database)

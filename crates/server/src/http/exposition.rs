@@ -1,4 +1,4 @@
-//! Collects the values of metrics for one request, and has `prometheus-client` write them in the OpenMetrics format.
+//! Collects the metrics for one scrape and encodes them as OpenMetrics with `prometheus-client`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,7 +22,7 @@ pub enum Sample {
 }
 
 impl Sample {
-    /// Returns the sum of these histograms, of which there may be none.
+    /// Returns the sum of zero or more histograms.
     pub fn histogram<'h>(parts: impl IntoIterator<Item = &'h Histogram>) -> Self {
         let bounds_s = BOUNDS_US.into_iter().map(|bound_us| bound_us as f64 / 1e6).chain([f64::INFINITY]);
         let (mut sum_us, mut buckets) = (0, bounds_s.map(|bound_s| (bound_s, 0)).collect::<Vec<_>>());
@@ -47,7 +47,7 @@ impl Sample {
     }
 }
 
-/// The metrics by their names without the prefix. A name that ends with `_total` is that of a counter.
+/// Metrics by unprefixed name. Names ending in `_total` are counters.
 #[derive(Debug)]
 pub struct Exposition {
     samples: BTreeMap<&'static str, Vec<(Vec<Label>, Sample)>>,

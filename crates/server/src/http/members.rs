@@ -1,9 +1,9 @@
-//! `POST /members/add`, `/members/promote` and `/members/remove`: the steps of which `samyama cluster` makes
-//! changes of members.
+//! `POST /members/add`, `/members/promote` and `/members/remove`: the membership change steps used by
+//! `samyama cluster`.
 //!
-//! The body is JSON. Only the leader takes a step; any other node answers 409 and names the leader. A step
-//! can safely be sent again, and goes on when the connection breaks. The other codes are: 400, refused, and
-//! nothing was changed; 503, not possible now; 504, not known yet whether it takes effect.
+//! The body is JSON. Only the leader executes a step; other nodes respond with 409 and the leader's id. Steps
+//! are idempotent and continue after a disconnect. Other status codes: 400 (rejected, nothing changed), 503
+//! (temporarily unavailable) and 504 (outcome unknown).
 
 use std::time::Duration;
 
@@ -19,7 +19,6 @@ use super::access::RequestOrigin;
 use super::{Handlers, json, refused, text};
 
 pub const PATH: &str = "/members/";
-/// A longer body is certainly not one of these requests.
 const BODY_BYTES_MAX: usize = 16 << 10;
 const BODY_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -1,4 +1,4 @@
-//! Reads the values for `/metrics` at each request, from the counters that are kept where things are counted.
+//! Serves `/metrics` by reading each component's counters at scrape time.
 //! `python/samyama/_engine/observability/metrics.py` describes each metric.
 
 use std::sync::Arc;
@@ -25,7 +25,7 @@ struct Measured<'a> {
 }
 
 impl Measured<'_> {
-    /// Completes the labels of a value with the name of the database.
+    /// Adds the database label.
     fn labels(&self, label: Option<Label>) -> Vec<Label> {
         label.into_iter().chain([("database", self.database.name.to_string())]).collect()
     }
@@ -61,7 +61,7 @@ impl<'a> MetricsPage<'a> {
         );
     }
 
-    /// Adds a metric of which each database has one value.
+    /// Adds a per-database metric.
     fn each(&mut self, name: &'static str, value: fn(&Measured<'a>) -> u64) {
         self.each_labelled(name, |database| [(None, value(database))]);
     }
@@ -106,7 +106,7 @@ pub fn page(handlers: &Handlers, exposition: Exposition) -> String {
     page.exposition.into_text()
 }
 
-/// Returns the metrics that exist while the node starts.
+/// Returns the metrics available during startup.
 pub fn starting_page(starting: &Starting, exposition: Exposition) -> String {
     let mut page = MetricsPage { exposition, databases: Vec::new() };
     process(&mut page, &starting.node, &starting.memory, starting.percent());
@@ -153,7 +153,8 @@ fn raft(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     page.each("log_has_room", |of| u64::from(of.status.shortage.is_none()));
 }
 
-/// Writes a value for every database of the list, because a quarantined one is not open and has no other metrics.
+/// Writes a value for every database in the catalog, because a quarantined one is not open and has no other
+/// metrics.
 fn quarantine(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     let (system, catalog) = (handlers.node_context.system(), handlers.node_context.catalog());
     let all = catalog
@@ -165,7 +166,7 @@ fn quarantine(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     page.labelled("database_is_quarantined", "database", values);
 }
 
-/// Returns a value for each follower of which the leader knows one.
+/// Returns the value for each follower that has one.
 fn followers(of: &Measured<'_>, value: fn(&MemberStatus) -> Option<u64>) -> Vec<(Option<Label>, u64)> {
     let known = |member: &MemberStatus| Some((Some(("follower", member.id.to_string())), value(member)?));
     of.status.members.iter().filter_map(known).collect()
@@ -276,7 +277,7 @@ fn disk(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     page.value("disk_free_bytes", disk.map(|disk| disk.free_bytes));
 }
 
-/// Writes the metrics of the process, as far as the operating system provides them.
+/// Writes the process metrics that the operating system provides.
 fn process(page: &mut MetricsPage<'_>, lifecycle: &Lifecycle, memory: &MemoryManager, started_percent: u64) {
     let of = os_usage::measure();
     page.value("process_resident_memory_bytes", of.resident_bytes);

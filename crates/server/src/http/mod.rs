@@ -1,5 +1,5 @@
-//! The HTTP server of a node. `routes.rs` lists what it answers, and `access.rs` decides who may ask for it. Its only
-//! state are the open transactions of `query`.
+//! The HTTP server. `routes.rs` defines the routes and `access.rs` controls access. Its only state is the
+//! open transactions in `query`.
 
 mod access;
 mod admin;
@@ -65,34 +65,34 @@ use crate::limits::HTTP_CONNECTIONS_MAX;
 use crate::starting::Starting;
 use crate::statements::StatementMetrics;
 
-/// The largest size of the headers of a request. Tokens and cookies take a few kilobytes.
+/// The maximum size of the request headers. Tokens and cookies take a few kilobytes.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
 
 /// A connection that sends no request for this long is closed.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// When a client has left, hyper gets this long to read the last bytes and to find out whether they are HTTP.
+/// After a client disconnects, hyper gets this long to read the remaining bytes and detect non-HTTP input.
 const LAST_BYTES_TIMEOUT: Duration = Duration::from_millis(10);
 
-/// The answer to a client that does not begin TLS, if this node requires it.
+/// The response to a plaintext client when TLS is required.
 const TLS_REQUIRED: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: \
      38\r\nConnection: close\r\n\r\nThis port requires TLS: use https://.\n";
 
 const NOT_SERVED: &str = "this node does not serve that database\n";
 
-/// An answer whose body is complete, or is sent while it is made.
+/// A response with a complete or streaming body.
 type Answer = Response<Either<Full<Bytes>, UnsyncBoxBody<Bytes, std::io::Error>>>;
 
-/// What the pages need.
+/// State shared by the request handlers.
 pub struct Handlers {
     pub node_context: Arc<NodeContext>,
     pub statements: Arc<StatementMetrics>,
     pub encryption: Arc<Encryption>,
-    /// The directory with the files of the console. None if there is none.
+    /// The console asset directory, if any.
     pub console: Option<PathBuf>,
     /// See [`Config::procedures_hash`].
     pub procedures_hash: String,
-    /// Has a permit for each further copy of a database that may be sent.
+    /// Limits concurrent backup downloads.
     pub downloads: Arc<Semaphore>,
     pub repeated: RepeatedRequests,
     pub queries: Queries,
@@ -104,7 +104,7 @@ impl Handlers {
     }
 }
 
-/// What HTTP shows: first how the node starts, then its pages.
+/// Serves startup progress until the handlers are installed.
 pub struct HttpState {
     pub starting: Starting,
     pub encryption: Arc<Encryption>,
@@ -133,7 +133,7 @@ impl HttpState {
         Exposition::new(Arc::clone(&self.metric_help))
     }
 
-    /// Shows the pages from now on, because the node has started.
+    /// Installs the handlers once the node has started.
     pub fn open(&self, handlers: Handlers) {
         // A node starts once.
         drop(self.handlers.set(handlers));
@@ -148,7 +148,7 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
     let slots = Arc::new(AddressSlots::default());
     loop {
         let stream = acceptor.next().await;
-        // The last chunk of an answer must not wait until there is more to send.
+        // Disable Nagle's algorithm so that the last chunk is not delayed.
         drop(stream.set_nodelay(true));
         notice_lost_peers(&stream);
         let peer = stream.peer_addr().ok();
@@ -177,14 +177,14 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
     }
 }
 
-/// Answers the requests of one client, inside TLS if the client begins it.
+/// Serves one client, over TLS if requested.
 async fn serve_client(
     stream: TcpStream,
     client: &HttpClient,
     http_state: &Arc<HttpState>,
 ) -> Result<(), Unopened> {
     let peer = client.peer;
-    // While the node starts, nobody is slowed.
+    // There is no throttling during startup.
     let throttle = http_state.handlers.get().map(|handlers| &handlers.node_context.security.throttle);
     if let Some(throttle) = throttle {
         throttle.pause(peer).await;
@@ -196,7 +196,7 @@ async fn serve_client(
     served.map(drop)
 }
 
-/// Returns whether the client has spoken HTTP.
+/// Returns whether the client spoke HTTP.
 async fn converse(
     stream: TcpStream,
     client: &HttpClient,
@@ -219,7 +219,7 @@ async fn converse(
     }
 }
 
-/// Answers requests until the client leaves. Returns false if it has sent something that is not HTTP.
+/// Serves requests until the client disconnects. Returns false on non-HTTP input.
 async fn serve_requests(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     client: &HttpClient,
@@ -232,7 +232,7 @@ async fn serve_requests(
                 failpoints::pass(Failpoint::Http);
                 answer(&http_state, request, client).await
             });
-            // A panic can be contained here, because a page has no state of its own.
+            // Unwind-safe because handlers are stateless.
             let answered = panics::contained_future(answering).await;
             Ok::<_, Infallible>(answered.unwrap_or_else(|id| {
                 let what = format!("internal error; see {id} in the server log\n");
@@ -242,7 +242,7 @@ async fn serve_requests(
     });
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT).max_buf_size(HEAD_BYTES_MAX);
-    // hyper stops reading while it has bytes of a later request, and would then miss that the client has left.
+    // hyper stops reading while it has bytes of a later request, and would then miss a disconnect.
     let (mut received, writer) = tokio::io::split(stream);
     let (reader, mut read_ahead) = tokio::io::simplex(HEAD_BYTES_MAX);
     let leaving = async {
@@ -273,7 +273,7 @@ async fn answer(http_state: &Arc<HttpState>, request: Request<Incoming>, client:
     if let Route::Query(endpoint) = route {
         return Box::pin(query::answer(handlers, client, endpoint, &variable, request)).await;
     }
-    // Pages are charged to no user, so only the slots limit their memory.
+    // These responses are not charged to a user, so only the slots bound their memory.
     if client.logged_on.lock().take().is_some() {
         client.slot.reacquire(HTTP_CONNECTIONS_MAX);
     }
@@ -298,7 +298,7 @@ async fn answer(http_state: &Arc<HttpState>, request: Request<Incoming>, client:
         Route::Post(route) => {
             let (user, what) = (permission.user().to_owned(), format!("POST {}", request.uri().path()));
             let audit = &handlers.node_context.security.audit;
-            // A change goes on if its client leaves, and then has no second line.
+            // A change continues after a disconnect, in which case no second audit record is written.
             audit.note(Event::Administration, Actor::new(&user, peer), &what);
             let response = admin::answer(handlers, (&origin, permission), route, &variable, request).await;
             audit.note(
@@ -316,7 +316,7 @@ async fn answer(http_state: &Arc<HttpState>, request: Request<Incoming>, client:
     response.map(Either::Left)
 }
 
-/// A node that starts is alive, so that nobody kills it, and it is not ready.
+/// A starting node reports live, so that it is not killed, but not ready.
 fn while_starting(http_state: &HttpState, route: Route) -> Response<Full<Bytes>> {
     match route {
         Route::Get(Some(GetRoute::Live)) => text(StatusCode::OK, "live\n".into()),
@@ -362,7 +362,7 @@ async fn get(
     }
 }
 
-/// Returns the value of `?database=`. The names of databases have no characters that a URL would have to escape.
+/// Returns the value of `?database=`. Database names never need URL escaping.
 fn database_name(request: &Request<Incoming>) -> Option<&str> {
     request.uri().query()?.split('&').find_map(|one| one.strip_prefix("database="))
 }
@@ -398,7 +398,7 @@ fn text(status: StatusCode, body: String) -> Response<Full<Bytes>> {
     response
 }
 
-/// Returns a refusal as JSON. It names the leader if the request has to be sent there.
+/// Returns a JSON error response, including the leader if the request must be redirected.
 fn refused(code: StatusCode, why: &str, leader: Option<&MemberStatus>) -> Response<Full<Bytes>> {
     let body = serde_json::json!({
         "error": why,
@@ -410,8 +410,8 @@ fn refused(code: StatusCode, why: &str, leader: Option<&MemberStatus>) -> Respon
     response
 }
 
-/// Anybody may ask for metrics, and with many databases they take long. So one page is built at a time, in a task that does not
-/// wait for its client's turn.
+/// Metrics are public and expensive with many databases, so scrapes are serialized, in a task that is exempt
+/// from the client's scheduling.
 async fn scrape(http_state: Arc<HttpState>) -> Response<Full<Bytes>> {
     static BUILDING: Semaphore = Semaphore::const_new(1);
     let building = async move {

@@ -6,7 +6,7 @@ use hyper::Method;
 use matchit::Router;
 use samyama_graph::Action;
 
-/// What GET and HEAD can ask for.
+/// The GET and HEAD routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GetRoute {
     Root,
@@ -22,7 +22,7 @@ pub enum GetRoute {
     ClusterStatus,
 }
 
-/// What a load balancer asks about this node's copy of a database.
+/// A load balancer probe for the local replica of a database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Probe {
     Available,
@@ -37,7 +37,7 @@ pub enum Api {
     Transactional,
 }
 
-/// What a request does to its transaction, beside running statements.
+/// What a request does to its transaction, besides running statements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransactionStep {
     AutoCommit,
@@ -60,7 +60,6 @@ pub struct Endpoint {
     pub step: TransactionStep,
 }
 
-/// What POST can ask for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PostRoute {
     TransferLeadership,
@@ -73,7 +72,7 @@ pub enum PostRoute {
     Failpoint,
 }
 
-/// A route. None stands for a path that the method does not have.
+/// A route. None means that the path does not exist for that method.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route {
     Get(Option<GetRoute>),
@@ -141,7 +140,7 @@ fn router<T: Copy>(routes: &[(&str, T)]) -> Router<T> {
     router
 }
 
-/// Returns what a path stands for, and its variable parts with slashes between them.
+/// Returns the matching route and its path parameters, joined by slashes.
 fn find<T: Copy>(router: &Router<T>, path: &str) -> (Option<T>, String) {
     match router.at(path) {
         Ok(found) => {
@@ -171,8 +170,8 @@ impl Route {
         }
     }
 
-    /// Returns the action for which a user needs the privilege, or None if no user is needed. The users of the console log on
-    /// over Bolt, and a query logs on in its own session.
+    /// Returns the required privilege, or None for a public route. Console users log in over Bolt, and
+    /// queries log in to their own session.
     pub fn action(self) -> Option<Action> {
         use GetRoute::{Console, ConsoleRedirect, Live, Metrics, Probe, Ready, Root};
         match self {

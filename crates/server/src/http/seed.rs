@@ -1,4 +1,4 @@
-//! `POST /seed` receives the graph with which a new database begins. The graph is built while it arrives.
+//! `POST /seed` receives the initial graph of a new database and builds it while streaming.
 
 use std::io::{self, Read};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use super::access::RequestOrigin;
 use super::{Handlers, json, refused};
 
-/// A client that sends nothing for this long is given up.
+/// A client that sends nothing for this long is disconnected.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 const PIECES_QUEUED_MAX: usize = 16;
 
@@ -30,13 +30,14 @@ pub async fn answer(
     }
     let (sender, pieces) = mpsc::channel(PIECES_QUEUED_MAX);
     let memory = Arc::clone(&handlers.node_context.memory);
-    // A panic can be contained here, because nothing else knows the graph yet.
+    // Unwind-safe because the graph is not shared yet.
     let reading = tokio::task::spawn_blocking(move || {
         panics::contained(|| seeds::read(BodyReader { pieces, piece: Bytes::new() }, &memory))
     });
-    // If the body breaks off, the reader finds the graph cut short.
+    // If the body ends early, the reader reports a truncated graph.
     while let Ok(Some(Ok(frame))) = tokio::time::timeout(SILENCE_MAX, body.frame()).await {
-        // After the reader has failed, the rest is still received, because the client reads no answer before.
+        // Drain the body even if the reader failed, because the client reads the response only after sending
+        // everything.
         drop(sender.send(frame.into_data().unwrap_or_default()).await);
     }
     drop(sender);
@@ -54,7 +55,7 @@ pub async fn answer(
     }
 }
 
-/// The body of the request, for a thread that may block.
+/// A blocking reader for the request body.
 struct BodyReader {
     pieces: mpsc::Receiver<Bytes>,
     piece: Bytes,

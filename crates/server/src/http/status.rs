@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::Handlers;
 use crate::limits::READY_TIMEOUT;
 
-/// Returns what the node says about itself, as one JSON object. `python/samyama/_ops/cluster/client.py` reads it.
+/// Returns the node's status as a JSON object. `python/samyama/_ops/cluster/client.py` reads it.
 pub fn page(handlers: &Handlers) -> String {
     let (database, lifecycle) = (handlers.node_context.system(), &handlers.node_context.lifecycle);
     let status = database.raft.status();
@@ -24,7 +24,7 @@ pub fn page(handlers: &Handlers) -> String {
     let mut page = json!({
         "id": status.id,
         "cluster_id": status.cluster_id,
-        // Why this node accepts no writes at present. It still serves reads.
+        // Why this node is rejecting writes. It still serves reads.
         "shortage": status.shortage,
         "memory_is_full": handlers.node_context.memory.is_full(),
         "sync_pending_ms": status.sync_pending_ms,
@@ -65,7 +65,7 @@ fn replica(database: &Database, status: &RaftStatus) -> Value {
         "quorum_acked_ms_ago": status.quorum_acked_ms_ago,
         "change": status.change,
         "members": members(status),
-        // This is the index of the view whose counts and fingerprint follow, so that they belong together.
+        // Taken from the same view as the counts and fingerprint below, for consistency.
         "applied_index": published.index,
         "transaction_number": published.view.transaction_number(),
         "nodes": published.view.node_count(),
@@ -92,7 +92,7 @@ fn members(status: &RaftStatus) -> Vec<Value> {
     status.members.iter().map(describe).collect()
 }
 
-/// Describes every database of the list that has a log: where it should be, and what this node has of it.
+/// Describes the desired placement and local replica of every database that has a log.
 fn listed(handlers: &Handlers) -> Vec<Value> {
     let Some(replicas) = handlers.node_context.replicas() else { return Vec::new() };
     let open = replicas.members();
@@ -121,7 +121,7 @@ pub fn fingerprints(handlers: &Handlers, database: &Database) -> String {
 }
 
 /// Returns the page `/log/INDEX`: when the entry was flushed, replicated, committed and applied, in
-/// microseconds since it was handed to the leader's log. Returns None if this node does not know that.
+/// microseconds since it was proposed. Returns None if this node has no trace of it.
 pub fn trace(database: &Database, index: &str) -> Option<String> {
     let trace = database.raft.trace(index.parse().ok()?)?;
     let followers: serde_json::Map<String, Value> =
@@ -145,8 +145,8 @@ fn membership_state_name(membership_state: &MembershipState) -> &'static str {
     }
 }
 
-/// Returns why the node should not get any clients, or None if it is ready. That is judged by every running database that
-/// the node has or should have, or by the one that is named.
+/// Returns why the node is not ready, if it is not. Checks the named database, or else every running database
+/// that the node hosts or should host.
 pub async fn not_ready(handlers: &Handlers, only: Option<&str>) -> Option<String> {
     let (node_context, lifecycle) = (&handlers.node_context, &handlers.node_context.lifecycle);
     let failure = lifecycle.failure().map(|why| format!("the node has failed: {why}"));
@@ -165,7 +165,7 @@ pub async fn not_ready(handlers: &Handlers, only: Option<&str>) -> Option<String
             named => unusable(node_context, named).await,
         };
     }
-    // After this, the list of databases is up to date.
+    // After this, the catalog is up to date.
     if let Some(reason) =
         unusable(node_context, DatabaseLookup::Open(Arc::clone(node_context.system()))).await
     {
@@ -184,7 +184,8 @@ pub async fn not_ready(handlers: &Handlers, only: Option<&str>) -> Option<String
     Some(if others == 0 { first } else { format!("{first}; and {others} more") })
 }
 
-/// Returns why a part of a composite database cannot be used. Parts that only other nodes keep are judged there.
+/// Returns why a constituent of a composite database is unavailable. Constituents hosted only on other nodes
+/// are checked there.
 async fn unusable_part(node_context: &NodeContext, composite: &str) -> Option<String> {
     let parts: Vec<_> =
         node_context.catalog().constituents(composite).map(|(part, _)| Arc::clone(part)).collect();
@@ -200,7 +201,7 @@ async fn unusable_part(node_context: &NodeContext, composite: &str) -> Option<St
     None
 }
 
-/// Returns why this node cannot answer linearizable reads of a database that it has or should have.
+/// Returns why this node cannot serve linearizable reads of a database that it hosts or should host.
 async fn unusable(node_context: &NodeContext, named: DatabaseLookup) -> Option<String> {
     let quarantined = |why| format!("the local replica is quarantined, because {why}");
     let database = match named {
@@ -223,7 +224,7 @@ async fn unusable(node_context: &NodeContext, named: DatabaseLookup) -> Option<S
         return Some("no leader is known".into());
     }
 
-    // A node that is cut off from the others may still believe that it knows the leader, or that it leads.
+    // A partitioned node may still believe that it knows, or is, the leader.
     let reading = database.read_index_within(READY_TIMEOUT).await;
     reading.err().map(|error| format!("linearizable reads are not possible: {error}"))
 }

@@ -1,5 +1,5 @@
-//! Joins the replicas of this node ([`samyama_raft::replicas`]) with its databases. It tells them what the catalog
-//! wants, and lets clients use those that have become members of their groups.
+//! Connects the local replicas ([`samyama_raft::replicas`]) to the node's databases. Supplies the catalog's
+//! desired state and exposes replicas to clients once they join their groups.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -18,7 +18,7 @@ use tokio::runtime::Handle;
 
 use super::reconciler;
 
-/// Its functions are called on the thread of consensus.
+/// Its methods are called on the Raft thread.
 pub struct DatabaseHost {
     /// The process owns the replicas, which own this value.
     node_context: Weak<NodeContext>,
@@ -35,7 +35,7 @@ impl DatabaseHost {
         self.catalog.load().standard_databases().find(|record| record.group == group).cloned()
     }
 
-    /// Has to be called on the serving runtime.
+    /// Must be called on the serving runtime.
     pub fn new(node_context: &Arc<NodeContext>, config: Arc<Config>) -> Self {
         Self {
             node_context: Arc::downgrade(node_context),
@@ -97,7 +97,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
 
     fn free(&self, group: GroupId) {
         if let Some(replica) = self.states.lock().remove(&group) {
-            // Freeing a large graph takes long.
+            // Freeing a large graph is slow.
             self.serving.spawn_blocking(move || replica.close());
         }
     }

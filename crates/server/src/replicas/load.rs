@@ -1,4 +1,4 @@
-//! Opens the databases of a node that starts, after `system`.
+//! Opens the remaining databases at startup, after `system`.
 
 use std::io;
 use std::sync::Arc;
@@ -50,7 +50,7 @@ pub async fn load_databases(
     }
     starting.end()?;
     match node_context.database(DEFAULT_DATABASE) {
-        // A program that embeds the database has no other node to turn to.
+        // An embedded database has no other node to fall back on.
         DatabaseLookup::Quarantined(_, why) if config.listen.bolt.is_empty() => {
             Err(io::Error::other(format!("the database {DEFAULT_DATABASE} is quarantined, because {why}")))
         }

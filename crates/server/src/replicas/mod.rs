@@ -1,4 +1,4 @@
-//! Opens and closes the databases of this node, as the list of databases says.
+//! Opens and closes local databases to match the catalog.
 
 pub(crate) mod host;
 pub(crate) mod load;

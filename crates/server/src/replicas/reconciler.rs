@@ -1,5 +1,5 @@
-//! Opens and closes the databases that have no log, as the catalog says: composite ones, and all of a node
-//! that keeps nothing on disk. The others follow their replicas ([`super::host`]).
+//! Reconciles databases without a log (composite and in-memory ones) with the catalog. The others follow
+//! their replicas ([`super::host`]).
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use samyama_session::history::retention;
 use samyama_session::memory::MemoryManager;
 use samyama_session::node::NodeContext;
 
-/// Lets clients use a database of the list.
+/// Makes a database available to clients.
 pub(super) fn open(
     node_context: &Arc<NodeContext>,
     config: &Config,
@@ -33,12 +33,13 @@ pub(super) fn open(
         Database::new(id, consensus, replica, node_context.planner.clone(), config, &node_context.memory);
     database.replica.set_read_only(record.is_read_only);
     node_context.add(&database);
-    // The list may have changed since the caller has read it, and before `follow_catalog` could see this database.
+    // The catalog may have changed after the caller read it but before `follow_catalog` could see this
+    // database.
     note_access(node_context, &node_context.catalog());
     tokio::spawn(end_with(database, Arc::clone(node_context)));
 }
 
-/// Follows the list of databases until the runtime ends.
+/// Watches the catalog until the runtime shuts down.
 pub async fn follow_catalog(node_context: Arc<NodeContext>, config: Arc<Config>) {
     let mut changed = node_context.shared_catalog().changes();
     loop {
@@ -69,7 +70,7 @@ pub fn machine(replica: Arc<ReplicaState>) -> Machine {
     Machine::new(replica, std::env::var_os("SAMYAMA_VERIFY").is_some())
 }
 
-/// What is only in memory stays open while its database is stopped.
+/// An in-memory database stays open while stopped.
 fn close_dropped(node_context: &NodeContext, catalog: &SystemCatalog) {
     for database in node_context.databases() {
         let is_listed = catalog.databases.get(&database.name).is_some_and(|record| database.is(record));
@@ -106,11 +107,11 @@ fn note_access(node_context: &NodeContext, catalog: &SystemCatalog) {
     }
 }
 
-/// Ends the node when the log of a database has failed.
+/// Stops the node if a database's log fails.
 pub(crate) async fn end_with(database: Arc<Database>, node_context: Arc<NodeContext>) {
     let why = database.raft.fatal().await;
     if node_context.lifecycle.is_draining() || !node_context.is_open(&database) {
-        // The node or the database was told to stop, so this is no failure.
+        // A requested shutdown is not a failure.
         return;
     }
     tracing::error!(database = %database.name, %why, "the node has failed and must be stopped");

@@ -1,4 +1,4 @@
-//! The settings of a node in memory. The kernel chooses the ports.
+//! The settings of an in-memory node. The kernel chooses the ports.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ pub const SETTINGS: &str = r#"{
     "oidc": {"issuer": "", "audience": "", "keys_file": "", "keys_url": "", "user_claim": "sub", "groups_claim": "", "group_roles": {}}
 }"#;
 
-/// These tests have no Python, so they bring the procedure that initialises `system`.
+/// These tests run without Python, so they supply the procedure that initializes `system`.
 pub fn procedures() -> Arc<ProcedureRegistry> {
     let native = Native { signature: "admin.reconcile(seed :: STRING)", ..Native::write(initialise) };
     Arc::new(

@@ -1,4 +1,4 @@
-//! Who the client of a session is, and whether it may begin anything.
+//! A session's client identity and admission checks.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -21,23 +21,22 @@ use crate::security::principal::Principal;
 use crate::security::{Actor, Event, Identity};
 use crate::shares::connections::ClientConnection;
 
-/// The part of a session that resolves and admits statements. It knows nothing of results, nor of how statements run.
+/// The part of a session that resolves and admits statements, independent of execution and results.
 pub struct ClientContext {
     pub(crate) node_context: Arc<NodeContext>,
     /// Finds the database of each transaction.
     pub(crate) databases: Databases,
     pub(crate) info: Arc<ConnectionInfo>,
-    /// Who the client is.
     pub(crate) identity: Identity,
-    /// What the client has sent to log on, if it was not checked because authentication is off.
+    /// Credentials that were not verified because authentication is disabled.
     pub(crate) unchecked: Option<Auth>,
-    /// The user whom the last transaction has asked to impersonate, for the audit log.
+    /// The user that the last transaction asked to impersonate, for the audit log.
     impersonated: Option<String>,
-    /// Ends what the session is doing, from another task.
+    /// Interrupts the session from another task.
     pub(crate) interrupt: Arc<Interrupt>,
     /// The entry of this session in the registry.
     pub(crate) registration: SessionRegistration,
-    /// When the last transaction ended that may have written something.
+    /// When the last potentially writing transaction ended.
     pub(crate) written_at: Instant,
 }
 
@@ -97,7 +96,7 @@ impl ClientContext {
             self.authorize(|| self.identity.security_context(system, request.impersonated_user.as_ref()))
                 .await?;
         }
-        // A driver names the database of this answer in all transactions of its session.
+        // Drivers use the database from this response for all transactions in their session.
         if request.database.is_none() && self.acting_user(request.impersonated_user.as_ref()).is_some() {
             Box::pin(self.catch_up_with_system(None)).await?;
         }
@@ -118,13 +117,13 @@ impl ClientContext {
             Identity::new(&self.node_context.security.authority, principal, self.identity.is_forwarded());
     }
 
-    /// Returns whether the client's password was not checked, and authentication has been switched on since.
+    /// Returns whether authentication was enabled after this client connected without a password check.
     pub(crate) fn has_to_log_on(&self, settings: &TransactionSettings) -> bool {
         let is_unauthorized = |failure: Failure| failure.code == codes::UNAUTHORIZED;
         self.unchecked.is_some() && self.security_context(settings).is_err_and(is_unauthorized)
     }
 
-    /// Logs on with what the client has sent while authentication was off.
+    /// Logs in with the credentials sent while authentication was disabled.
     pub(crate) async fn log_on_late(&mut self) -> Result<(), Failure> {
         match self.unchecked.clone() {
             Some(auth) => Box::pin(self.authenticate(auth)).await,
@@ -142,7 +141,7 @@ impl ClientContext {
             .impersonating(self.impersonated.as_deref())
     }
 
-    /// Writes the commands of a transaction that has ended into the audit log, unless it has certainly not committed.
+    /// Audits a finished transaction's commands, unless it definitely did not commit.
     pub(crate) fn audit_changes<T>(&self, outcome: &Result<T, Failure>) {
         if outcome.as_ref().err().is_none_or(|failure| failure.code == codes::COMMIT_FAILED) {
             for change in self.registration.own_transaction().take_changes() {
@@ -151,21 +150,21 @@ impl ClientContext {
         }
     }
 
-    /// Writes a failure into the audit log if it is a refusal of this client's user.
+    /// Audits a failure if it is a security rejection of this user.
     pub(crate) fn note_refusal(&self, failure: &Failure) {
         if failures::is_about_security(failure) {
             self.node_context.security.audit.note(Event::Forbidden, self.actor(), &failure.message);
         }
     }
 
-    /// Waits before a statement while its user has had more than a share of the processor.
+    /// Delays a statement while its user exceeds its CPU share.
     pub(crate) async fn wait_for_turn(&self, database: &SessionDatabase) -> Result<(), Failure> {
         let Some(start) = database.scheduler.start_time() else { return Ok(()) };
         self.interrupt.guard(Box::pin(tokio::time::sleep_until(start.into()))).await
     }
 
-    /// Fails if nothing new may begin on this connection, because the client has to log on again, or because the
-    /// node has failed, is stopping, or is not a member of its cluster.
+    /// Rejects new work if the client must reauthenticate, or if the node has failed, is stopping or is not a
+    /// cluster member.
     pub(crate) fn check_in(&self) -> Result<(), Failure> {
         if let Some(why) = self.node_context.lifecycle.failure() {
             return Err(match self.identity.principal() {
@@ -192,8 +191,9 @@ impl ClientContext {
         self.plan_in(&settings.database, settings, query, parameters).await
     }
 
-    /// Returns a plan that tells which database a statement is for, and whether it was made in that of `settings`. A user
-    /// without ACCESS to that database may still send USE or a command, so the text is then compiled in `system`.
+    /// Returns a plan that identifies the statement's target database, and whether it was compiled in the
+    /// database from `settings`. A user without ACCESS there may still send USE or a command, so the query is
+    /// then compiled in `system`.
     pub(super) async fn prepare_for_routing(
         &self,
         settings: &TransactionSettings,
@@ -207,7 +207,7 @@ impl ClientContext {
         let needs_access = match &compiled {
             // In a composite database, USE names a constituent and does not move the statement.
             Ok(prepared) => settings.database.is_composite() && !changes_system(&prepared.plan),
-            // The statement may be wrong only in `system`.
+            // The statement may be invalid only in `system`.
             Err(failure) => failure.code.starts_with("Neo.ClientError."),
         };
         if needs_access {

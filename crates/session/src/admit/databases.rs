@@ -1,4 +1,4 @@
-//! Finds the database that a client means, and keeps what a session needs for it.
+//! Database lookup and per-session database state.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use crate::shares::processor::TenantScheduler;
 use crate::shares::tenant::Tenant;
 use crate::spill::Space;
 
-/// Returns the database that a client means.
+/// Looks up a database by its client-supplied name.
 ///
 /// # Errors
-/// There is no such database, or it cannot be used on this node at present.
+/// The database does not exist or is currently unavailable on this node.
 pub fn find(node_context: &NodeContext, name: &str) -> Result<Arc<Database>, Failure> {
     let message = match node_context.database(name) {
         DatabaseLookup::Open(database) => return Ok(database),
@@ -44,7 +44,7 @@ pub fn find(node_context: &NodeContext, name: &str) -> Result<Arc<Database>, Fai
             return Err(Failure::new(codes::NOT_A_LEADER, gql::NOT_THE_LEADER, message));
         }
         DatabaseLookup::Missing => {
-            // Names of other databases are shown only to those who may use them.
+            // Only list databases that the user may access.
             let message = format!(
                 "There is no database `{name}`. SHOW DATABASES on `system` lists those that you may use."
             );
@@ -63,17 +63,16 @@ pub fn closed(name: &str) -> Failure {
     )
 }
 
-/// A database as one session uses it.
+/// A session's handle to a database.
 ///
-/// Each statement holds references to this value and to what is in it. They are counted for this session
-/// alone: cores that count references to the same value wait for each other.
+/// Statements clone this value and its fields. The reference counts are per session to avoid cache-line
+/// contention.
 pub struct SessionDatabase {
     database: Arc<Database>,
-    /// The name of the database.
     pub name: Arc<str>,
     pub resources: Arc<Resources>,
     pub session: Arc<SessionState>,
-    /// Who pays for the statements.
+    /// The tenant charged for its statements.
     pub tenant: Arc<Tenant>,
     pub memory: Arc<TenantMemory>,
     pub scheduler: Arc<TenantScheduler>,
@@ -162,7 +161,7 @@ impl Databases {
         Self { node_context, own, client, last: Mutex::default() }
     }
 
-    /// Returns the database that the client means. None stands for the default database.
+    /// Looks up a database. None selects the default database.
     pub fn find(&self, name: Option<&str>) -> Result<Arc<SessionDatabase>, Failure> {
         let database = find(&self.node_context, name.unwrap_or(DEFAULT_DATABASE))?;
         let mut last = self.last.lock();
@@ -175,11 +174,11 @@ impl Databases {
     }
 }
 
-/// Returns the record of a running database whose clients have to be sent to other nodes.
+/// Returns the record of a running database whose clients must be routed to other nodes.
 pub(crate) fn served_elsewhere(node_context: &NodeContext, name: &str) -> Option<Arc<DatabaseRecord>> {
     match node_context.database(name) {
         DatabaseLookup::Elsewhere(record) | DatabaseLookup::Quarantined(record, _) => Some(record),
-        // A new copy of a large database takes minutes.
+        // Building a new replica of a large database takes minutes.
         DatabaseLookup::Opening(record) => {
             node_context.reports().leader(record.group).is_some().then_some(record)
         }

@@ -1,9 +1,9 @@
-//! Leads from a request to a statement that may run.
+//! Admission: turns a request into an executable statement.
 //!
-//! Only [`ClientContext::admit`] can make an [`Admitted`] statement, and nothing else can be run, forwarded or handed
-//! to the writer. So every decision about a statement is made there and nowhere else: its database, its plan, and
-//! whether its user may run it. The function changes nothing in the session. A caller that must not wait polls it
-//! once and drops it (`run/pipeline.rs`), so a fast path can skip waiting, but never a decision.
+//! Only [`ClientContext::admit`] can construct an [`Admitted`] statement, and nothing else can be executed,
+//! forwarded or submitted to the writer. Database selection, planning and authorization therefore happen in
+//! one place. Admission does not modify the session. A caller that cannot wait polls it once and drops it
+//! (`run/pipeline.rs`), so a fast path can skip waiting but never a check.
 
 pub(crate) mod client;
 pub(crate) mod databases;
@@ -44,16 +44,17 @@ pub struct Admitted {
     pub security: SecurityContext,
     /// The memory of its text, parameters, options and plan.
     pub charge: Arc<Charge>,
-    /// That of its database before the plan was made. Being private, it also prevents other modules from constructing this type.
+    /// The schema fingerprint before planning. Being private, it also prevents other modules from
+    /// constructing this type.
     pub(crate) schema_fingerprint: u128,
 }
 
-/// What the admission of a statement has to know about its explicit transaction.
+/// The explicit transaction state that admission needs.
 #[derive(Clone, Copy)]
 pub struct TransactionScope<'a> {
     pub settings: &'a Arc<TransactionSettings>,
     pub options: &'a TransactionOptions,
-    /// Whether it has had no statement yet, so that it can still move to another database.
+    /// Whether it has run no statements and can still switch databases.
     pub is_untouched: bool,
     /// Whether one of its statements changes users, privileges or databases.
     pub changes_system: bool,
@@ -83,7 +84,8 @@ impl ClientContext {
     ) -> Result<SecurityContext, Failure> {
         let database = &settings.database;
         let security = self.identity.security_context(&database.name, settings.impersonated.as_ref())?;
-        // An open transaction can outlive its database. The denials on that are gone, and its name may be another one's.
+        // An open transaction can outlive its database. The database's DENY rules are then gone, and its name
+        // may have been reused.
         let exists = || {
             self.node_context
                 .catalog()
@@ -98,8 +100,8 @@ impl ClientContext {
         }
     }
 
-    /// Runs a check of what the user may do. This node may not have applied a change yet that allows it, such as a
-    /// GRANT or a new password. So after a refusal it catches up with the leader, and checks once more.
+    /// Runs an authorization check. This node may not have applied a recent GRANT or password change, so
+    /// after a rejection it catches up with the leader and checks again.
     pub(crate) async fn authorize<T>(&self, check: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
         match check() {
             Err(refusal) if failures::is_about_security(&refusal) => {
@@ -154,7 +156,8 @@ impl ClientContext {
         self.wait_for_turn(&settings.database).await?;
         let mut schema_fingerprint = settings.database.schema_fingerprint();
         let (mut prepared, mut is_final) = self.prepare_for_routing(&settings, query, parameters).await?;
-        // The home database of a stale read may be an old one. Only the plan tells that this statement is a write.
+        // A stale read may have resolved an outdated home database, and only the plan reveals that this is a
+        // write.
         if let Some(given) = given
             && settings.unnamed
             && settings.level.allows_stale_data()
@@ -165,8 +168,8 @@ impl ClientContext {
             (settings, options) = (current, Some(with_name));
             (prepared, is_final) = Box::pin(self.prepare_for_routing(&settings, query, parameters)).await?;
         }
-        // The member that forwards a statement has chosen its database, and looks for the outcome in that database's log. An
-        // alias after USE may have another target by now.
+        // The forwarding member already chose the database and will look for the outcome in its log. A USE
+        // alias may have been retargeted since.
         if !self.identity.is_forwarded() {
             if let Some(alias) = graph_names(&prepared.plan).find(|name| self.is_alias(name)) {
                 Box::pin(self.refresh_alias(alias, &settings, open)).await?;
@@ -208,9 +211,8 @@ impl ClientContext {
         Ok((admitted, options))
     }
 
-    /// Plans a statement again if its replica has applied a schema change since. It was admitted before the replica had caught up, and
-    /// without a new index it could scan a label for each of its rows.
-    /// Returns whether it has a new plan.
+    /// Replans a statement if the replica applied a schema change after admission. Without a new index, the
+    /// old plan could scan a label for every row. Returns whether it was replanned.
     pub(crate) async fn replan(&self, admitted: &mut Admitted) -> Result<bool, Failure> {
         let Admitted { prepared, query, parameters, settings, schema_fingerprint, .. } = admitted;
         let current = settings.database.schema_fingerprint();
@@ -244,7 +246,7 @@ fn check(
 ) -> Result<SecurityContext, Failure> {
     let (plan, identity) = (&prepared.plan, &client.identity);
 
-    // A write with a key may have been committed before. The writer answers it again, or refuses it.
+    // A keyed write may already be committed. The writer replays its result or rejects it.
     let has_key = settings.client_key.is_some() || settings.forward.is_some();
     let writes = plan.kind() != PlanKind::Read && plan.mode() != PlanMode::Explain;
     if writes && !has_key && settings.database.replica.is_read_only() {
@@ -273,7 +275,8 @@ fn check(
     if command.is_some() && settings.impersonated.is_some() {
         return Err(failures::command_under_impersonation());
     }
-    // START and STOP are privileges on the database that the command names. Those on the DBMS are the same for all databases.
+    // START and STOP are privileges on the database that the command names. DBMS privileges are the same for
+    // all databases.
     if let (Some(Administration { database: Some(name), .. }), Some(_)) = (command, &security.user) {
         let name = name.given_string(&prepared.bind(parameters), "name").map_err(refused)?.to_lowercase();
         security = identity.administration_context(&name.into())?;
@@ -314,7 +317,7 @@ impl Admitted {
         }
     }
 
-    /// Only a read of one standard database can ask for another graph than the present one.
+    /// Only a read on a single standard database can make a history request.
     fn check_history_request(&self, is_in_transaction: bool) -> Result<(), Failure> {
         let TransactionSettings { history: Some(request), database, read_only, .. } = &*self.settings else {
             return Ok(());
@@ -330,13 +333,13 @@ impl Admitted {
         }
     }
 
-    /// Returns the idempotency key as the log knows it, which is together with its user.
+    /// Returns the user-scoped idempotency key, as stored in the log.
     pub(crate) fn owned_key(&self) -> Option<Arc<str>> {
         let key = self.settings.client_key.as_ref()?;
         Some(owned_key(self.security.user_id.as_deref(), key))
     }
 
-    /// Returns the same statement with another text and other parameters, which contain no passwords.
+    /// Replaces the query and parameters with redacted versions.
     pub(crate) fn without_passwords(self, query: String, parameters: Parameters) -> Self {
         Self {
             prepared: Arc::new(self.prepared.with_literals(parameters.literals)),

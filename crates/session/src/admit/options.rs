@@ -1,5 +1,4 @@
-//! Checks the options that a client gives to a transaction: database, consistency level, bookmarks, time
-//! limit and idempotency key.
+//! Validates transaction options: database, consistency level, bookmarks, timeout and idempotency key.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -35,44 +34,44 @@ const KNOWN_KEYS: [&str; 7] =
 /// The checked options of one transaction.
 #[derive(Clone)]
 pub struct TransactionSettings {
-    /// The database on which the transaction runs, to its end.
+    /// The transaction's database.
     pub database: Arc<SessionDatabase>,
     /// The name of the database for statements without USE: the one with which the transaction began. It differs from
     /// `database` if the first statement was for another database.
     pub default_database: Arc<str>,
     /// The consistency level of reads.
     pub level: ReadLevel,
-    /// How old a view may be at the level [`ReadLevel::Bounded`].
+    /// The maximum staleness for [`ReadLevel::Bounded`].
     pub staleness_max: Duration,
     /// The largest index among the bookmarks; 0 if there are none.
     pub bookmark: LogIndex,
-    /// What the bookmarks say about other databases.
+    /// The bookmark positions for other databases.
     pub other_bookmarks: Option<Arc<str>>,
     pub read_only: bool,
     pub isolation: IsolationLevel,
     /// Whether it runs a part of a composite statement.
     pub is_part: bool,
-    /// The time limit of the whole transaction. None if there is none.
+    /// The transaction timeout, if any.
     pub timeout: Option<Duration>,
-    /// The time at which this limit is reached.
+    /// When the timeout expires.
     pub deadline: Option<Instant>,
-    /// Whether the client has set the time limit, and not the configuration.
+    /// Whether the client, rather than the configuration, set the timeout.
     pub client_timeout: bool,
-    /// Whether the client has named no database. Then it is told which one it got.
+    /// Whether the client omitted the database, in which case the resolved name is reported back.
     pub unnamed: bool,
     /// The lowest severity of notifications that the client wants: `WARNING`, `INFORMATION` or `OFF`.
     pub severity: Option<Arc<str>>,
     /// The categories of notifications that the client does not want.
     pub disabled: Vec<Arc<str>>,
-    /// The user as whom the client wants to run the transaction, if that is another one.
+    /// The user to impersonate, if any.
     pub impersonated: Option<Arc<str>>,
     /// The client's idempotency key.
     pub client_key: Option<Arc<str>>,
-    /// What the forwarding member has added, if one forwards the transaction.
+    /// The forwarding metadata, if the transaction was forwarded.
     pub forward: Option<ForwardNote>,
-    /// The metadata that the client has sent, unless they are empty.
+    /// The client's transaction metadata, unless empty.
     pub metadata: Option<Arc<Map>>,
-    /// None if the transaction wants the present graph.
+    /// None if the transaction reads the current graph.
     pub(crate) history: Option<Arc<HistoryRequest>>,
 }
 
@@ -91,16 +90,16 @@ impl TransactionSettings {
         self.metadata.as_ref().is_some_and(|metadata| metadata.get(READ_KEY).is_some())
     }
 
-    /// Returns whether the transaction only reads, and accepts an older state than the newest.
+    /// Returns whether the transaction is read-only and tolerates stale data.
     pub fn is_stale_read(&self) -> bool {
         self.read_only && self.level.allows_stale_data()
     }
 
-    /// Returns the log index that a read of this transaction must see, and how old it is if the read is bounded.
-    /// Returns None if the other members have to be asked first.
+    /// Returns the log index that reads must reach and, for a bounded read, its age. Returns None if a read
+    /// index request is needed.
     ///
-    /// A linearizable read must see every write that was acknowledged before `since`. That is a time at which the
-    /// client had sent the read already.
+    /// A linearizable read must see every write acknowledged before `since`, a time by which the client had
+    /// already sent it.
     pub fn known_read_index(&self, since: Instant) -> Option<(LogIndex, Option<Duration>)> {
         let (point, age) = match self.level {
             ReadLevel::Linearizable => (self.database.read_index_since(since)?.0, None),
@@ -189,7 +188,7 @@ pub fn memory_bytes(options: &TransactionOptions) -> usize {
     map_bytes(&options.metadata) + strings.map(|text| 32 + text.len()).sum::<usize>()
 }
 
-/// Returns the time at which `timeout` is over. Returns None if there is no limit.
+/// Returns the deadline for an optional timeout.
 pub fn from_now(timeout: Option<Duration>) -> Option<Instant> {
     timeout.and_then(|timeout| Instant::now().checked_add(timeout))
 }
@@ -214,7 +213,7 @@ pub fn read_level(metadata: &Map, usual: ReadLevel) -> Result<ReadLevel, Failure
     }
 }
 
-/// Returns how old a view may be. Only the level `bounded` has such a limit.
+/// Returns the maximum staleness, which only applies to the `bounded` level.
 fn staleness_max(metadata: &Map, level: ReadLevel) -> Result<Duration, Failure> {
     match (metadata.get(STALENESS_KEY), level) {
         (Some(Value::Integer(ms @ 0..)), ReadLevel::Bounded) => Ok(Duration::from_millis(*ms as u64)),
@@ -255,7 +254,7 @@ fn client_key(value: Option<&Value>) -> Result<Option<Arc<str>>, Failure> {
     }
 }
 
-/// Returns what the forwarding member has added, or None if no member forwards.
+/// Parses the forwarding metadata, if present.
 pub fn forward_note(value: &Value) -> Result<Option<ForwardNote>, Failure> {
     match value {
         Value::Null => Ok(None),
@@ -281,8 +280,8 @@ fn parse_level(text: &str) -> Result<ReadLevel, Failure> {
     }
 }
 
-/// Returns the largest log index among these bookmarks of a database. Drivers send the bookmarks of all databases
-/// that a program has used. Those of others mean nothing here.
+/// Returns the highest log index that these bookmarks hold for a database. Drivers also send bookmarks for
+/// other databases, which are ignored here.
 fn bookmark(database: &str, bookmarks: &[Arc<str>]) -> Result<LogIndex, Failure> {
     let mut largest = 0;
     for text in bookmarks {

@@ -1,5 +1,5 @@
-//! Replaces the passwords in a statement by their hashes before anything else gets to see it: the writer, the log,
-//! other members, the list of transactions and the log of slow queries.
+//! Replaces passwords with hashes before a statement reaches the writer, the log, other members, transaction
+//! listings or the slow query log.
 
 use std::sync::Arc;
 
@@ -15,11 +15,10 @@ use crate::limits::PASSWORD_CHARACTERS_MIN;
 use crate::security::redaction::MASK;
 use crate::security::{HashingFailed, LogonOrigin};
 
-/// The parameters in which a command gets the hash of the new password, and the stored hash that the old password has matched.
+/// The parameters that carry the new password's hash and the stored hash that the old password matched.
 const HASH_PARAMETERS: [&str; 2] = ["\0password", "\0old_password"];
 
 impl ClientContext {
-    /// Returns where the requests of this session come from.
     pub(crate) fn origin(&self) -> LogonOrigin {
         LogonOrigin { address: self.info.peer, is_forwarded: self.identity.is_forwarded() }
     }
@@ -35,7 +34,7 @@ impl ClientContext {
         } else {
             self.hashes(command, &given, admitted.security.user.as_ref()).await?
         };
-        // A parameter that the command does not use may be a password under a misspelt name.
+        // An unused parameter may be a password under a misspelled name.
         let used = given.named.iter().filter(|(name, _)| plan.parameters().contains(name));
         given.named = Arc::new(Map::from_pairs(used.map(|(name, value)| (Arc::clone(name), value.clone()))));
         let named = Arc::make_mut(&mut given.named);
@@ -87,7 +86,7 @@ impl ClientContext {
         let (security, mut stored) = (&self.node_context.security, None);
         if let (Some(old), Some(user)) = (old, user) {
             match security.check_password(user, &old, self.origin()).await {
-                // The procedure of the command refuses it.
+                // The command's procedure rejects it.
                 Err(failure) if failure.code == codes::UNAUTHORIZED => return Ok([None, None]),
                 checked => stored = Some(checked?),
             }
@@ -96,7 +95,6 @@ impl ClientContext {
     }
 }
 
-/// Returns the failure for a password that could not be hashed.
 pub fn not_hashed(error: &HashingFailed) -> Failure {
     Failure::new(codes::UNKNOWN_ERROR, gql::INTERNAL_ERROR, format!("Nothing was done: {error}."))
 }

@@ -21,13 +21,13 @@ use crate::failures::{self, of_read};
 use crate::node::databases::DatabaseLookup;
 use crate::node::databases::waiting::{self, Awaited};
 
-/// How often a session looks whether the members of a new database are known.
+/// How often to poll for the members of a new database.
 const MEMBERS_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 impl ClientContext {
-    /// Checks the options of a transaction and finds its database. Returns the options with the name of that
-    /// database, because another member may know another home database of the user. `may_write` says whether the
-    /// transaction is known to write, or is an explicit one in WRITE mode.
+    /// Validates transaction options and resolves the database. The returned options name it explicitly,
+    /// because another member may have a different home database for the user. `may_write` is true for a
+    /// known write or an explicit transaction in WRITE mode.
     pub(crate) async fn settings(
         &self,
         mut options: TransactionOptions,
@@ -57,8 +57,8 @@ impl ClientContext {
         self.settings_as_listed(options, is_unnamed).await
     }
 
-    /// Like [`ClientContext::settings`], for exactly the database that a forwarding member means. Fails if that was dropped, even
-    /// if another database or an alias has its name now.
+    /// Like [`ClientContext::settings`], for the exact database that a forwarding member chose. Fails if it
+    /// was dropped, even if its name has been reused.
     async fn settings_by_prefix(
         &self,
         bookmark_prefix: &str,
@@ -74,7 +74,7 @@ impl ClientContext {
         }
     }
 
-    /// Like [`ClientContext::settings`], with the aliases as this node knows them now.
+    /// Like [`ClientContext::settings`], using the local catalog's aliases.
     async fn settings_as_listed(
         &self,
         mut options: TransactionOptions,
@@ -94,16 +94,16 @@ impl ClientContext {
         Ok((Arc::new(settings), options))
     }
 
-    /// Returns whether a name is an alias, as far as this node knows.
+    /// Returns whether a name is an alias in the local catalog.
     pub(crate) fn is_alias(&self, name: &str) -> bool {
         let aliases = &self.node_context.catalog().aliases;
         !aliases.is_empty() && aliases.contains_key(&*name.to_lowercase())
     }
 
-    /// Makes sure that this node's list has the target of an alias that a statement must use.
+    /// Ensures that the local catalog has the current target of an alias.
     ///
     /// # Errors
-    /// The open transaction may have changed the alias, and the list has only committed changes.
+    /// The open transaction may have changed the alias, but the catalog has only committed changes.
     pub(crate) async fn refresh_alias(
         &self,
         alias: &str,
@@ -116,9 +116,9 @@ impl ClientContext {
         if settings.is_stale_read() { Ok(()) } else { self.catch_up_with_system(None).await }
     }
 
-    /// Waits until this node has applied every change of `system` that was acknowledged before a request
-    /// was `received`, or before this call if that time is None. A node that is behind would otherwise write to the database
-    /// for which an alias stood before. Pipelined requests that arrived together share one read index.
+    /// Waits until this node has applied every change of `system` that was acknowledged before a request was
+    /// `received`, or before this call if that time is None. A lagging node would otherwise write to an
+    /// alias's previous target. Pipelined requests that arrived together share one read index.
     pub(crate) async fn catch_up_with_system(&self, received: Option<Instant>) -> Result<(), Failure> {
         let (system, timeout) = (self.node_context.system(), self.node_context.settings.read_timeout);
         let point = match received.and_then(|received| system.read_index_since(received.max(self.written_at)))
@@ -130,24 +130,22 @@ impl ClientContext {
         if is_applied { Ok(()) } else { Err(failures::list_behind()) }
     }
 
-    /// Returns the name of the client's user, or of the one as whom it acts.
+    /// Returns the effective user name, taking impersonation into account.
     pub(crate) fn acting_user<'a>(&'a self, impersonated: Option<&'a Arc<str>>) -> Option<&'a Arc<str>> {
         impersonated.or_else(|| Some(&self.identity.principal().user()?.name))
     }
 
-    /// Returns the home database of the client's user, or of the one as whom it acts. Returns None if that user
-    /// has none of its own. The database may not exist: no other one takes its place then.
+    /// Returns the effective user's home database, if set. There is no fallback if it does not exist.
     pub(crate) fn home_of_user(&self, impersonated: Option<&Arc<str>>) -> Option<Arc<str>> {
         let user = self.acting_user(impersonated)?;
         self.node_context.catalog().users.get(user)?.home_database.clone()
     }
 
-    /// Waits until a database is open, if this node is opening it, or if it may have been created a moment ago by
-    /// way of another member.
+    /// Waits for a database that is opening or may have just been created through another member.
     pub(crate) async fn wait_for_database(&self, name: &str) -> Result<(), Failure> {
         let timeout = self.node_context.settings.read_timeout;
         if matches!(self.node_context.database(name), DatabaseLookup::Missing) {
-            // Whatever the outcome, the next look decides.
+            // The result is ignored because the next lookup decides.
             let asking = Box::pin(self.node_context.system().read_index_within(timeout));
             drop(self.interrupt.guard(asking).await?);
         }
@@ -158,7 +156,7 @@ impl ClientContext {
         databases::find(&self.node_context, name).map(drop)
     }
 
-    /// Waits until this node knows the members of a database. It may have been created a moment ago.
+    /// Waits until this node knows the members of a database. It may have just been created.
     pub(crate) async fn wait_for_members(&self, name: &str) -> Result<(), Failure> {
         let is_elsewhere = || served_elsewhere(&self.node_context, name).is_some();
         if is_elsewhere() {
@@ -191,8 +189,8 @@ impl ClientContext {
         }
     }
 
-    /// Returns the database to which a statement belongs, if that is another one than its transaction's. The answer never
-    /// depends on earlier statements: after `CREATE ROLE` in a session on `films`, a `DELETE` is still for `films`.
+    /// Returns the statement's target database if it differs from the transaction's. This never depends on
+    /// earlier statements: after `CREATE ROLE` in a session on `films`, a `DELETE` still targets `films`.
     pub(crate) fn named_database(
         &self,
         prepared: &Prepared,
@@ -201,7 +199,7 @@ impl ClientContext {
         let name = match prepared.plan.database() {
             _ if changes_system(&prepared.plan) => &self.node_context.system().name,
             Some(name) => name,
-            // SHOW ROLES has the same answer in every database, so it can follow CREATE ROLE.
+            // SHOW ROLES has the same result in every database, so it can follow CREATE ROLE.
             None if prepared.plan.reads_system()
                 && !prepared.plan.uses_graph()
                 && *settings.database.name == *SYSTEM =>
@@ -218,8 +216,8 @@ impl ClientContext {
         (!is_this).then(|| Arc::clone(name))
     }
 
-    /// Returns the settings and the options of a transaction for another database than that of `settings`. `options` are
-    /// those of an auto-commit statement, and None inside a transaction. If `name` is an alias, the caller has caught up.
+    /// Returns the transaction settings and options retargeted to another database. `options` is set only for
+    /// an auto-commit statement. If `name` is an alias, the caller must have caught up.
     pub(crate) async fn settings_in(
         &self,
         name: Arc<str>,
@@ -229,7 +227,7 @@ impl ClientContext {
     ) -> Result<(Arc<TransactionSettings>, TransactionOptions), Failure> {
         let options = match (options, open) {
             (Some(options), _) => options,
-            // The first statement of a transaction decides for which database it is.
+            // The first statement determines a transaction's database.
             (None, Some(open)) if open.is_untouched => open.options.clone(),
             _ => return Err(failures::another_database(&settings.database.name, &name)),
         };
@@ -239,7 +237,7 @@ impl ClientContext {
         Ok((Arc::new(TransactionSettings { deadline, default_database, ..(*moved).clone() }), options))
     }
 
-    /// Checks that a statement names no other graph, unless its database is a composite one.
+    /// Checks that a statement names no other graph, unless its database is composite.
     pub(crate) fn check_graphs(
         &self,
         prepared: &Prepared,
@@ -255,7 +253,7 @@ impl ClientContext {
         }
     }
 
-    /// Returns the database for whose change the client wants to wait, and for how long at most.
+    /// Returns the database and timeout of a WAIT clause.
     pub(crate) fn awaited_database(&self, admitted: &Admitted) -> Result<Option<Awaited>, ExecError> {
         let Some(Administration { database: Some(name), wait_seconds: Some(wait), .. }) =
             admitted.prepared.plan.administration()
@@ -273,13 +271,13 @@ impl ClientContext {
         Ok(Some(Awaited::new(&self.node_context, name, Duration::from_secs(seconds as u64))))
     }
 
-    /// Waits until the cluster has done what the list of databases says.
+    /// Waits until the cluster matches the catalog.
     ///
     /// # Errors
-    /// When the time is over, and a running database has no leader or is not where it should be, or a stopped or dropped one
-    /// may still accept writes.
+    /// On timeout, a running database still lacks a leader or its desired placement, or a stopped or dropped
+    /// one may still accept writes.
     pub(crate) async fn wait_for_change(&self, awaited: &Awaited) -> Result<(), Failure> {
-        // The command is committed, so no failure of the wait may be one that drivers answer by running it again.
+        // The command is committed, so a failed wait must not be retryable.
         let waited = self.interrupt.guard(Box::pin(waiting::until_done(&self.node_context, awaited))).await;
         let Err(missing) = waited.unwrap_or_else(|_| Err("the wait was interrupted".into())) else {
             return Ok(());

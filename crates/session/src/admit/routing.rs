@@ -1,4 +1,4 @@
-//! Makes the routing table that drivers ask for.
+//! Builds routing tables for drivers.
 
 use samyama_api::{Failure, RoutingTable};
 use samyama_graph::{Map, Value};
@@ -10,12 +10,11 @@ use crate::limits::ROUTING_TTL_SECONDS;
 use crate::node::NodeContext;
 use crate::node::own_address::can_be_dialled;
 
-/// Returns the routing table of a database: all voters for reads and for writes, and all members as routers. The
-/// secondaries of a TOPOLOGY serve reads too.
-/// This node answers from what it knows, without asking other members. `context` is the client's routing
+/// Returns the routing table of a database: all voters for reads and for writes, and all members as routers.
+/// The secondaries of a TOPOLOGY serve reads too. Only local state is used. `context` is the client's routing
 /// context.
 ///
-/// `docs/architecture/transactions.md` says why writes do not go to the leader alone.
+/// `docs/architecture/transactions.md` explains why writes do not go to the leader alone.
 pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<RoutingTable, Failure> {
     let cluster = node_context.system().raft.status();
     let reports = node_context.reports();
@@ -31,7 +30,7 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
     let is_usable = |member: &MemberStatus| {
         !matches!(reports.state(member.id, group), Some(ReplicaStatus::Quarantined(_)))
     };
-    // If no copy can be used, the client should hear why from one of them.
+    // If no replica is usable, list them anyway so that the client gets the reason.
     if status.members.iter().any(is_usable) {
         status.members.retain(is_usable);
     }
@@ -50,16 +49,16 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
     members.sort_by_key(|(member, _)| Some(member.id) != status.leader);
     Ok(RoutingTable {
         ttl_seconds: ROUTING_TTL_SECONDS,
-        // Drivers look for the table under the name that they have asked for, also if that is an alias.
+        // Drivers cache the table under the requested name, even if it is an alias.
         database: name.into(),
-        // Every member of the cluster can answer for every database.
+        // Every member can route for every database.
         route: addresses(&reachable(node_context, &cluster, client)),
         read,
         write: addresses(&members),
     })
 }
 
-/// Returns the members that keep every graph of a composite database. Returns all members if none does.
+/// Returns the members that host every graph of a composite database. Returns all members if none does.
 fn keepers_of_all(node_context: &NodeContext, composite: &str, cluster: &RaftStatus) -> RaftStatus {
     let catalog = node_context.catalog();
     let graphs =
@@ -72,8 +71,8 @@ fn keepers_of_all(node_context: &NodeContext, composite: &str, cluster: &RaftSta
     if members.is_empty() { cluster.clone() } else { RaftStatus { members, ..cluster.clone() } }
 }
 
-/// Returns the members with the addresses at which this client reaches them. Other members are named by their
-/// addresses in the membership. This node is named as its configuration and the client say.
+/// Returns the members with their client-facing addresses. Peer addresses come from the membership; this
+/// node's comes from its configuration or the routing context.
 fn reachable<'a>(
     node_context: &'a NodeContext,
     status: &'a RaftStatus,
@@ -83,7 +82,7 @@ fn reachable<'a>(
     let address = |member: &'a MemberStatus| {
         let recorded = member.address.bolt.as_str();
         if member.id == status.id {
-            // A node that is being stopped does not list itself, unless it is the only member.
+            // A stopping node omits itself unless it is the only member.
             let leaves = node_context.is_stopping() && !is_alone;
             let own = &node_context.settings.own_address;
             return (!leaves).then(|| (member, own.for_client(recorded, is_alone, client)));
@@ -93,7 +92,7 @@ fn reachable<'a>(
     status.members.iter().filter_map(address).collect()
 }
 
-/// Returns the address by which the client says that it came. Drivers put it into the routing context.
+/// Returns the address that the client connected to, from the routing context.
 fn client_address(context: &Map) -> Option<&str> {
     match context.get("address") {
         Some(Value::String(address)) if can_be_dialled(address) => Some(address),

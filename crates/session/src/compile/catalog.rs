@@ -1,5 +1,4 @@
-//! The catalog: what the planner knows of the graph, as MessagePack. It has names with their counts, and the
-//! indexes.
+//! The planner's catalog of names, counts and indexes, encoded as MessagePack.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -17,22 +16,21 @@ pub struct Catalog<'a> {
     keys: Vec<&'a str>,
     indexes: Vec<Index<'a>>,
     patterns: PatternDegrees<'a>,
-    /// The name of the database if that is a composite one. Otherwise empty.
+    /// The database name if it is composite, otherwise empty.
     composite: &'a str,
 }
 
-/// The largest number of pairs of a label and a relationship type whose counts are in the catalog. If there
-/// are more pairs, it has none of them.
+/// The maximum number of (label, relationship type) counts in the catalog. Above it, all are omitted.
 const PATTERNS_MAX: u32 = 4_096;
 /// If the graph has more indexes than this, the catalog has only those that the query may use.
 const INDEXES_TOLD_MIN: usize = 64;
-/// The same holds for the names of labels, types and keys if they take more than this.
+/// Labels, types and keys are filtered in the same way above this size.
 const NAMES_BYTES_MAX: usize = 1 << 20;
 
 /// Searching a longer query for each name would take too long.
 const SEARCHED_TEXT_BYTES_MAX: usize = 1_024;
 
-/// Estimates what a name takes while it is encoded, and while Python has it.
+/// Estimates a name's memory, both encoded and in Python.
 fn name_bytes(name: &str) -> usize {
     128 + 8 * name.len()
 }
@@ -198,15 +196,15 @@ fn key_names<'a>(graph: &'a Graph, keys: &[KeyId]) -> Vec<&'a str> {
     keys.iter().map(|key| graph.property_key_name(*key).as_ref()).collect()
 }
 
-/// The words of a query. They select the indexes and labels for its catalog: the planner can use no others,
-/// and to encode and decode thousands of them takes longer than planning. None selects all.
+/// The words of a query, used to select the indexes and labels for its catalog. The planner cannot use any
+/// others, and serializing thousands takes longer than planning. None selects all.
 struct Words<'a> {
     text: &'a str,
     selected: Option<HashSet<&'a str>>,
 }
 
 impl<'a> Words<'a> {
-    /// Returns the words of `text`. Unless the schema is large, all are selected, because the planner keeps
+    /// Returns the words of `text`. Unless the schema is large, all are selected, because the planner caches
     /// a catalog that does not change from one query to the next.
     fn of(text: &'a str, is_large: bool) -> Self {
         // Names that are written with escapes are not among the words.

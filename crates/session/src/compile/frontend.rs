@@ -1,4 +1,4 @@
-//! The Cypher front end as this crate sees it.
+//! The interface to the Cypher front end.
 //!
 //! The compiler is written in Python (`samyama._cypher.compile`), and `crates/py` implements [`Frontend`] with
 //! it. Only the threads of the [`Planner`](crate::compile::planner::Planner) call it, so a query whose plan is cached
@@ -11,11 +11,10 @@ use samyama_exec::{CancelFlag, ExecError};
 
 use super::memory::CompileMemory;
 
-/// What the front end gets to compile a query.
 #[derive(Clone)]
 pub struct CompileRequest {
     pub text: Arc<str>,
-    /// The user who may have only one of the threads for slow texts. None if no share applies.
+    /// The user, who is limited to one slow-query thread. None if no share applies.
     pub user: Option<Arc<str>>,
     /// The positions, in characters, of the literals to which the plan refers as `AutoParameter(i)`, in
     /// order.
@@ -30,14 +29,13 @@ pub struct CompileRequest {
 }
 
 impl CompileRequest {
-    /// Returns the size of everything in the request that the client has written.
+    /// Returns the size of the client-supplied input.
     pub(super) fn input_bytes(&self) -> usize {
         self.text.len() + self.parameter_types.iter().map(|(name, _)| name.len()).sum::<usize>()
     }
 }
 
-/// Why a query does not compile, in the words that clients are shown. Offsets count characters from 0; lines
-/// and columns count from 1.
+/// A client-facing compile error. Offsets are 0-based character counts; lines and columns are 1-based.
 #[derive(Clone, Debug, Default)]
 pub struct CompileError {
     pub code: Box<str>,
@@ -52,7 +50,7 @@ pub struct CompileError {
 }
 
 impl CompileError {
-    /// The query has run into a limit of the engine.
+    /// The query exceeded an engine limit.
     pub fn of_limit(error: &ExecError) -> Self {
         Self {
             code: error.code.into(),
@@ -62,8 +60,7 @@ impl CompileError {
         }
     }
 
-    /// The error of a query that was not compiled because too many others were before it. The client may try
-    /// again.
+    /// A retryable error for an overloaded compile queue.
     pub(crate) fn queued(message: String) -> Self {
         Self {
             code: codes::NO_THREADS_AVAILABLE.into(),
@@ -73,7 +70,7 @@ impl CompileError {
         }
     }
 
-    /// An error that the query has not caused.
+    /// An error not caused by the query.
     pub fn internal(message: impl Into<Box<str>>) -> Self {
         Self {
             code: codes::UNKNOWN_ERROR.into(),
@@ -87,7 +84,7 @@ impl CompileError {
 
 /// Compiles queries to encoded plans. It is called only from the planner's threads.
 pub trait Frontend: Send + Sync + 'static {
-    /// Compiles one query, which may take long. `number` identifies this compilation.
+    /// Compiles one query, which may be slow. `number` identifies this compilation.
     fn compile(&self, number: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError>;
 
     /// Compiles a long or slow query. A server does so in a worker process, which it kills when `cancel` is raised.
@@ -102,9 +99,8 @@ pub trait Frontend: Send + Sync + 'static {
         self.compile(number, request).map(Some)
     }
 
-    /// Ends a compilation that another thread is running, so that its `compile` returns an error soon. Other
-    /// compilations are not affected, even if this one ends at the same moment. A front end that cannot do
-    /// this lets the compilation run to its end.
+    /// Interrupts a compilation on another thread so that its `compile` fails promptly. Must not affect other
+    /// compilations, even if this one finishes concurrently. Implementations may ignore it.
     fn interrupt(&self, _number: u64) {}
 
     /// Returns true if the process is about to exit. The planner then interrupts all compilations.

@@ -1,4 +1,4 @@
-//! The memory of a compilation: how much is reserved for it, and how much its worker process may allocate.
+//! Memory reservations and worker limits for compilation.
 
 use std::sync::Arc;
 
@@ -12,10 +12,10 @@ use crate::shares::memory::TenantMemory;
 const WORKER_BYTES_FREE: usize = 8 << 20;
 /// A limit that has reached this size is not raised again.
 const WORKER_BYTES_MAX: usize = 1 << 30;
-/// A compilation that exceeds its limit starts again with this many times as much.
+/// A compilation that exceeds its limit is retried with the limit multiplied by this factor.
 const GROWTH_FACTOR: usize = 3;
 
-/// Who pays for a compilation, and what the caller has reserved for it.
+/// The tenant charged for a compilation, and the caller's reservation.
 #[derive(Clone, Default)]
 pub struct CompileMemory {
     pub(super) payer: Option<Arc<TenantMemory>>,
@@ -30,7 +30,7 @@ impl CompileMemory {
     /// Returns what a typical statement of this size needs. `tokens` is empty if they were not counted.
     pub(super) fn estimate(text: &str, tokens: &[usize], parameters: &[(Arc<str>, &str)]) -> usize {
         let tokens = if tokens.is_empty() { text.len() } else { tokens.len() } + parameters.len();
-        // One wide character makes Python store a whole string with four bytes for each.
+        // One wide character makes Python store a whole string with four bytes per character.
         let width = |text: &str| if text.is_ascii() { text.len() } else { 4 * text.len() };
         let bytes = width(text) + parameters.iter().map(|(name, _)| width(name)).sum::<usize>();
         tokens * COMPILE_BYTES_PER_TOKEN + bytes * COMPILE_BYTES_PER_BYTE

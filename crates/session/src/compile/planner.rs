@@ -1,13 +1,12 @@
-//! The threads that compile queries, and the rules that keep slow texts from blocking quick ones.
+//! The compiler threads, scheduled so that slow queries do not block quick ones.
 //!
-//! A text is treated as *quick*, and compiled in the interpreter of this process, until it has used `QUICK_CPU_MAX` of
-//! processor time. Then it is interrupted, and compiled again among the *slow* ones, where long texts go from the start.
-//! Those have threads of their own, which on a server only wait for worker processes. One user gets only
-//! one of these threads. One thread of each kind is reserved for the short statements of administrators.
+//! A query starts in the *quick* queue and is compiled in-process. Once it uses `QUICK_CPU_MAX` of CPU time,
+//! it is interrupted and restarted in the *slow* queue, where long queries go directly. That queue has
+//! separate threads, which on a server only wait for worker processes. Each user gets at most one of them.
+//! One thread per queue is reserved for short statements from administrators.
 //!
-//! A compilation is also interrupted when nobody waits for it any more, or when it has taken longer than
-//! `COMPILE_TIMEOUT`. One more thread looks for all these cases while something is compiled, and sleeps
-//! otherwise.
+//! A compilation is also interrupted if it is abandoned or exceeds `COMPILE_TIMEOUT`. A watchdog thread
+//! checks these conditions while compilations are running.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::hash::BuildHasher;
@@ -31,18 +30,16 @@ use crate::limits::{
     PLAN_BYTES_PER_TEXT_BYTE,
 };
 
-/// The number of threads for quick texts, and that for slow ones.
 const THREADS_PER_QUEUE: usize = 3;
 /// An administrator's statement of at most this size may use the last thread of a queue.
 const URGENT_TEXT_BYTES_MAX: usize = 1024;
-/// The processor time that a quick text may use. A query that a person has written takes about one
-/// millisecond.
+/// The CPU budget in the quick queue. A handwritten query takes about one millisecond.
 const QUICK_CPU_MAX: Duration = Duration::from_millis(50);
-/// A text longer than this is treated as slow from the beginning.
+/// Longer queries go directly to the slow queue.
 const QUICK_TEXT_BYTES_MAX: usize = 16 * 1024;
-/// The number of slow texts that are remembered, so that they are not tried among the quick ones again.
+/// The number of known slow queries tracked so that they skip the quick queue.
 const SLOW_TEXTS_MAX: usize = 10_000;
-/// The interval at which the watching thread looks for compilations that have to end.
+/// The watchdog's polling interval.
 const WATCH_INTERVAL: Duration = Duration::from_millis(10);
 /// The stack of a compiling thread. Python's parser and planner are recursive for nested expressions.
 const STACK_BYTES: usize = 64 << 20;
@@ -55,16 +52,16 @@ pub struct Compiled {
 
 type CompileAnswer = Result<Compiled, CompileError>;
 
-/// What the asker and the planner's threads tell each other about one compilation.
+/// Compilation state shared between the caller and the planner threads.
 #[derive(Default)]
 struct Ticket {
     /// Whether a thread has begun to compile.
     has_begun: AtomicBool,
-    /// Whether nobody waits for the answer any more.
+    /// Set when the caller stops waiting.
     abandoned: CancelFlag,
 }
 
-/// Held by the asker while it waits. When it is dropped, for whatever reason, the compilation ends as well.
+/// Held by the waiting caller. Cancels the compilation on drop.
 struct Asker(Arc<Ticket>);
 
 impl Drop for Asker {
@@ -73,7 +70,7 @@ impl Drop for Asker {
     }
 }
 
-/// A text that waits to be compiled.
+/// A queued compilation.
 struct CompileJob {
     number: u64,
     request: CompileRequest,
@@ -89,20 +86,19 @@ struct RunningCompilation {
     is_urgent: bool,
     user: Option<Arc<str>>,
     began: Instant,
-    /// The processor time of the thread, if the system tells it.
+    /// The thread's CPU clock, if available.
     clock: Option<CpuClock>,
-    /// Whether the compilation was told to end.
     is_interrupted: bool,
 }
 
 impl RunningCompilation {
-    /// Returns true if nobody waits for the compilation, or if it is too slow for the quick ones.
+    /// Returns whether the compilation was abandoned or exceeded the quick queue's budget.
     fn has_to_end(&self) -> bool {
         self.ticket.abandoned.is_raised() || (self.is_quick && !self.is_within_quick_time())
     }
 
     fn is_within_quick_time(&self) -> bool {
-        // If the system does not tell the processor time, the elapsed time counts.
+        // Fall back to wall-clock time if CPU time is unavailable.
         let used = || self.clock.as_ref().and_then(CpuClock::used);
         let passed = self.began.elapsed();
         passed <= QUICK_CPU_MAX || used().unwrap_or(passed) <= QUICK_CPU_MAX
@@ -114,12 +110,12 @@ struct PlannerState {
     /// The number of the latest job.
     numbers: u64,
     quick: VecDeque<CompileJob>,
-    /// The slow texts that wait, by length and then by number, so that the shortest one is compiled first.
+    /// The slow queue, ordered by query length and then job number, shortest first.
     slow: BTreeMap<(usize, u64), CompileJob>,
     running: Vec<RunningCompilation>,
-    /// The hashes of texts that have proved to be slow.
+    /// The hashes of known slow queries.
     slow_texts: HashSet<u64, FxBuildHasher>,
-    /// Whether the watching thread is awake.
+    /// Whether the watchdog is awake.
     is_watched: bool,
     is_closed: bool,
 }
@@ -147,20 +143,20 @@ impl PlannerState {
     }
 }
 
-/// The threads wait with the types of `std`. `parking_lot` lists waiting threads in one table for the process. In a
-/// forked child, that table would point into the stacks of threads that do not exist, and the child would crash.
+/// Uses `std` synchronization primitives. `parking_lot` lists waiting threads in a global table. In a forked
+/// child, that table would point into the stacks of threads that do not exist, and the child would crash.
 struct SharedPlanner {
     frontend: Arc<dyn Frontend>,
     state: Mutex<PlannerState>,
-    /// Signals that a quick text waits.
+    /// Signals work in the quick queue.
     quick: Condvar,
-    /// Signals that a slow text waits.
+    /// Signals work in the slow queue.
     slow: Condvar,
-    /// Signals that a compilation has begun and has to be watched.
+    /// Wakes the watchdog when a compilation starts.
     watch: Condvar,
 }
 
-/// Tells the threads to end when the last handle of the planner is dropped.
+/// Stops the threads when the last planner handle is dropped.
 struct PlannerThreads(Arc<SharedPlanner>);
 
 impl Drop for PlannerThreads {
@@ -202,7 +198,7 @@ impl Planner {
         self.threads.0.lock().waiting() as u64
     }
 
-    /// Compiles a query. If the future is dropped, the compilation ends.
+    /// Compiles a query. Dropping the future cancels the compilation.
     pub async fn compile(&self, request: CompileRequest) -> CompileAnswer {
         let (sender, answer) = oneshot::channel();
         let asker = Asker(Arc::default());
@@ -232,7 +228,7 @@ impl SharedPlanner {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Puts a request into the queue of quick texts or of slow ones.
+    /// Adds a request to the quick or slow queue.
     fn ask(
         &self,
         request: CompileRequest,
@@ -240,10 +236,10 @@ impl SharedPlanner {
         answer: oneshot::Sender<CompileAnswer>,
     ) -> Result<(), CompileError> {
         let mut state = self.lock();
-        // An abandoned job still holds its text, for which nobody is charged any more.
+        // An abandoned job still holds its query, which is no longer charged to anyone.
         state.slow.retain(|_, job| !job.ticket.abandoned.is_raised());
         state.quick.retain(|job| !job.ticket.abandoned.is_raised());
-        // Administrators have a limit of their own, which other users cannot exhaust.
+        // Administrators have a separate limit, which other users cannot exhaust.
         let is_peer = |job: &&CompileJob| is_urgent(&job.request) == is_urgent(&request);
         if state.quick.iter().chain(state.slow.values()).filter(is_peer).count() >= COMPILATIONS_WAITING_MAX {
             return Err(CompileError::queued(format!(
@@ -265,11 +261,10 @@ impl SharedPlanner {
         Ok(())
     }
 
-    /// The loop of a compiling thread. Ends when the planner is closed.
+    /// The compiler thread loop. Exits when the planner is closed.
     fn work(&self, is_quick: bool) {
         while let Some(job) = self.take(is_quick) {
-            // A panic can be contained here, because the front end keeps nothing between queries that could
-            // be left half done.
+            // Unwind-safe because the front end has no cross-query state that could be left inconsistent.
             let compiled = panics::contained(|| {
                 failpoints::pass(Failpoint::Planner);
                 decoded(self.compile(&job, is_quick), &job.request)
@@ -280,7 +275,7 @@ impl SharedPlanner {
                 self.compile_slowly(job);
                 continue;
             }
-            // This fails if nobody waits any more.
+            // The caller may have stopped waiting.
             drop(job.answer.send(compiled));
         }
     }
@@ -297,7 +292,7 @@ impl SharedPlanner {
 
     /// Waits for the next job and returns it. Returns None when the planner is closed.
     fn take(&self, is_quick: bool) -> Option<CompileJob> {
-        // The clock may be read before the wait, because a thread that waits uses no processor time.
+        // The clock can be read before waiting, because a blocked thread uses no CPU time.
         let clock = CpuClock::of_this_thread();
         let mut state = self.lock();
         loop {
@@ -334,17 +329,17 @@ impl SharedPlanner {
         }
     }
 
-    /// Removes a compilation that has ended from those that run. Returns true if it was told to end.
+    /// Unregisters a finished compilation. Returns whether it was interrupted.
     fn end(&self, number: u64) -> bool {
         let mut state = self.lock();
         let place = state.running.iter().position(|running| running.number == number);
         place.is_some_and(|place| state.running.swap_remove(place).is_interrupted)
     }
 
-    /// Queues a job again, among the slow texts.
+    /// Moves a job to the slow queue.
     fn compile_slowly(&self, mut job: CompileJob) {
         let mut state = self.lock();
-        // The job gets a new number, so that an interruption that comes late cannot end the second try.
+        // Renumber the job so that a late interrupt cannot cancel the second attempt.
         state.numbers += 1;
         job.number = state.numbers;
         if state.slow_texts.len() >= SLOW_TEXTS_MAX {
@@ -355,8 +350,8 @@ impl SharedPlanner {
         self.slow.notify_one();
     }
 
-    /// The loop of the watching thread. It interrupts the compilations that have to end, again and again
-    /// until each has ended, also after the planner was closed.
+    /// The watchdog loop. Repeatedly interrupts overdue compilations until they stop, even after the planner
+    /// is closed.
     fn watch(&self) {
         let mut state = self.lock();
         while !(state.is_closed && state.running.is_empty()) {
@@ -392,7 +387,7 @@ fn hash(request: &CompileRequest) -> u64 {
     FxBuildHasher.hash_one(&request.text)
 }
 
-/// Decodes the plan that the front end has made.
+/// Decodes the front end's plan.
 fn decoded(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) -> CompileAnswer {
     let bytes = compiled?;
     let bytes_max = PLAN_BYTES_BESIDE_TEXT + PLAN_BYTES_PER_TEXT_BYTE * request.text.len();
@@ -406,23 +401,23 @@ fn decoded(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) ->
     failpoints::pass(Failpoint::Plan);
     match Plan::decode(&bytes) {
         Ok(plan) => Ok(Compiled { plan: Arc::new(plan), document: bytes.into() }),
-        // The query has run into a limit of plans, such as their depth. That is no bug.
+        // The query exceeded a plan limit such as depth, which is not an internal error.
         Err(error) if error.kind == ErrorKind::MemoryLimit => Err(CompileError::of_limit(&error)),
         Err(error) => Err(CompileError::internal(format!("the planner produced an invalid plan: {error}"))),
     }
 }
 
-/// Measures the processor time of one thread, for other threads to read. A thread that waits for the
-/// interpreter, or for a processor, uses none.
+/// A thread's CPU clock, readable from other threads. Excludes time spent waiting for the GIL or the
+/// scheduler.
 struct CpuClock {
-    /// The file in which Linux tells the processor time of the thread.
+    /// The procfs file that reports the thread's CPU time.
     file: PathBuf,
-    /// The processor time at the beginning.
+    /// The CPU time at creation.
     before: Duration,
 }
 
 impl CpuClock {
-    /// Returns None if the system does not tell the processor time.
+    /// Returns None if CPU time is unavailable.
     fn of_this_thread() -> Option<Self> {
         thread_local! {
             static FILE: Option<PathBuf> = std::fs::read_link("/proc/thread-self")
@@ -439,7 +434,7 @@ impl CpuClock {
         text.split(' ').next()?.parse().ok().map(Duration::from_nanos)
     }
 
-    /// Returns the processor time that the thread has used since the beginning.
+    /// Returns the CPU time used since creation.
     fn used(&self) -> Option<Duration> {
         Some(Self::read(&self.file)?.saturating_sub(self.before))
     }

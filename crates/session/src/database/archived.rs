@@ -1,10 +1,10 @@
-//! How far the archive of a database has come, as `samyama archive` has told this node since the database was opened.
+//! Archive progress, as reported by `samyama archive` since the database was opened.
 
 use parking_lot::Mutex;
 use samyama_base::clock::{microseconds, now_ns};
 use samyama_replica::state::ReplicaState;
 
-/// The last archived transaction, and when this node first heard that number.
+/// The last archived transaction and when it was first reported.
 #[derive(Default)]
 pub struct Archived(Mutex<Option<(u64, u64)>>);
 
@@ -20,8 +20,8 @@ impl Archived {
         self.0.lock().is_some()
     }
 
-    /// Returns the last archived transaction, and the age in milliseconds of the one after it, which is 0 if there is none. The age
-    /// grows also if the archiver has ended.
+    /// Returns the last archived transaction, and the age in milliseconds of the one after it, which is 0 if
+    /// there is none. The age keeps growing if the archiver stops.
     pub fn lag(&self, replica: &ReplicaState) -> Option<(u64, u64)> {
         let (number, heard_us) = (*self.0.lock())?;
         let history = replica.history.lock();
@@ -30,7 +30,7 @@ impl Archived {
         }
         let dropped_us = || heard_us.min(history.base().commit_us);
         let next_us = history.position(number + 1).map_or_else(dropped_us, |next| next.commit_us);
-        // The graph with which a database began has no commit time.
+        // A database's initial graph has no commit time.
         let since_us = if next_us == 0 { heard_us } else { next_us };
         Some((number, microseconds(now_ns()).saturating_sub(since_us) / 1_000))
     }

@@ -1,9 +1,10 @@
 //! Writes and reads bookmarks.
 //!
-//! A bookmark is the text `samyama:<database>:<index>`, where the database is named by [`Database::bookmark_prefix`](crate::database::Database::mark). A driver sends it back with its next transaction,
-//! which then sees at least that log index. An index means nothing in the log of another database. So a bookmark has one such
-//! text for each database that its transaction has used, with commas between them. Drivers replace the bookmarks that they have
-//! sent with the one that they get, so it also repeats what those said about other databases.
+//! A bookmark has the form `samyama:<database>:<index>`, where the database is identified by
+//! [`Database::bookmark_prefix`](crate::database::Database::bookmark_prefix). A driver sends it with its next
+//! transaction, which then sees at least that log index. Indexes are per database, so a bookmark has one
+//! comma-separated part for each database used. Drivers replace their bookmarks with the one they receive, so
+//! it also carries over the parts for other databases.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -33,7 +34,7 @@ pub fn parse_bookmark(database: &str, text: &str) -> Option<LogIndex> {
     text.split(',').filter_map(parse_part).filter(|(of, _)| *of == database).map(|(_, index)| index).max()
 }
 
-/// Returns whether a bookmark is about a database with this name that was created after the one with this group.
+/// Returns whether a bookmark refers to a database with this name that is newer than this group.
 pub fn names_successor(text: &str, name: &str, group: GroupId) -> bool {
     let groups = text
         .split(',')
@@ -49,8 +50,8 @@ pub fn is_bookmark(text: &str) -> bool {
 /// Returns one bookmark with the highest index that these bookmarks have for each database but `except`. Returns None if they
 /// name no such database.
 ///
-/// The first part of each bookmark is about the database that its transaction has used, and the others follow by age. The
-/// result keeps that order, so the databases that are left out because of its limit are those that were used longest ago.
+/// Each bookmark lists its databases most recently used first. The result preserves that order, so truncation
+/// drops the least recently used.
 pub fn merge_bookmarks(texts: &[Arc<str>], except: Option<&str>) -> Option<Arc<str>> {
     let parts = texts.iter().flat_map(|text| text.split(',').filter_map(parse_part).enumerate());
     let mut parts: Vec<_> = parts.filter(|(_, (database, _))| Some(*database) != except).collect();

@@ -1,5 +1,5 @@
 //! One database on one node: the log with the graph as its state machine, the writer, the plan cache and the
-//! read indexes. What the databases of a node share is in `node/mod.rs`.
+//! read indexes. Node-wide state is in `node/mod.rs`.
 
 pub mod archived;
 pub(crate) mod bookmark;
@@ -28,48 +28,47 @@ use crate::compile::planner::Planner;
 use crate::limits::{RETAINED_BYTES_MAX, RETAINED_PARTS};
 use crate::memory::MemoryManager;
 
-/// The names and numbers that identify a database. [`Database`] explains them.
+/// The identifiers of a database. See [`Database`] for the fields.
 pub struct DatabaseId<'a> {
     pub name: &'a str,
     pub group: GroupId,
     pub uuid: Arc<str>,
 }
 
-/// Everything that the sessions of a database share on this node.
+/// The state shared by a database's sessions on this node.
 pub struct Database {
-    /// The name under which clients know the database.
     pub name: Arc<str>,
-    /// The Raft group that keeps the log of the database.
+    /// The Raft group that replicates the database.
     pub group: GroupId,
     /// The id of the database, which is part of every element id.
     pub uuid: Arc<str>,
-    /// The name of the database in bookmarks and forwarded requests. A later database with the same name has another one.
+    /// Identifies the database in bookmarks and forwarded requests. Unique even if the name is reused.
     pub bookmark_prefix: Arc<str>,
     pub raft: Consensus,
     pub replica: Arc<ReplicaState>,
     pub writer: WriterHandle,
     pub plans: PlanCache,
     pub commits: Arc<CommitMetrics>,
-    /// Draws the keys of writes that this node forwards to the leader.
+    /// Allocates keys for forwarded writes.
     pub forward_keys: Arc<KeyAllocator>,
     pub archived: Archived,
     pub(crate) past: PastGraphs,
     /// See [`crate::run::relay::leader_state`]. A task owns it until that leadership ends.
     pub(crate) leader_state: Mutex<Option<(Leadership, Weak<dyn Any + Send + Sync>)>>,
     gate: ReadIndexBatcher,
-    /// The last read index, and when it was asked for.
+    /// The last read index, and when it was requested.
     last_read_index: Mutex<Option<(LogIndex, Instant)>>,
     /// How long a read waits for a read index.
     read_timeout: Duration,
 }
 
-/// Returns the text that tells a database from earlier and later ones with the same name, such as `films/3`.
+/// Returns an identifier, such as `films/3`, that distinguishes databases that reuse a name.
 pub fn bookmark_prefix(name: &str, group: GroupId) -> Arc<str> {
     format!("{name}/{group}").into()
 }
 
 impl Database {
-    /// Puts the parts together on the current runtime, which becomes the serving runtime.
+    /// Creates the database on the current runtime, which becomes the serving runtime.
     pub fn new(
         DatabaseId { name, group, uuid }: DatabaseId<'_>,
         raft: Consensus,
@@ -127,17 +126,17 @@ impl Database {
         })
     }
 
-    /// Returns whether the database only joins others, and has no graph of its own.
     pub fn is_composite(&self) -> bool {
         self.group == NO_GROUP
     }
 
-    /// Returns whether this is the database that the list describes, and not an earlier one with its name.
+    /// Returns whether this is the database in the catalog record, rather than an earlier one with the same
+    /// name.
     pub fn is(&self, record: &DatabaseRecord) -> bool {
         if record.is_composite() { *self.uuid == *record.uuid } else { self.group == record.group }
     }
 
-    /// Returns whether this node leads, as far as it knows, and has applied what earlier leaders have committed.
+    /// Returns whether this node considers itself the leader and has applied all earlier leaders' commits.
     pub fn has_applied_all_as_leader(&self) -> bool {
         self.raft
             .ready()
@@ -145,26 +144,24 @@ impl Database {
             .is_some_and(|(leadership, _)| self.raft.leader_now() == Some(leadership.node))
     }
 
-    /// Returns what [`Database::read_index`] would, if no other member has to be asked for it. Otherwise
-    /// returns None.
+    /// Like [`Database::read_index`], but returns None if it would have to contact another member.
     pub fn read_index_now(&self) -> Option<LogIndex> {
         if !self.raft.decides_alone() {
             return None;
         }
         let newest = self.replica.with_published(|published| published.index);
-        // A node without a vote may have applied more than this one.
+        // A non-voter may have applied more than this node.
         (newest >= self.raft.committed_elsewhere()).then_some(newest)
     }
 
-    /// Returns a read index: a log index that is at or after every write acknowledged before this call, and
-    /// that is applied here. Waits for a limited time while nobody leads, because an election is much faster
-    /// than a client that is refused and has to try again.
+    /// Returns a locally applied log index that covers every write acknowledged before this call. Waits a
+    /// bounded time for a leader, because an election is much faster than a client retry.
     pub async fn read_index(&self) -> Result<LogIndex, ReadError> {
         self.read_index_within(self.read_timeout).await
     }
 
-    /// Waits until this node has applied everything that was acknowledged before this call, for example the creation of
-    /// a user on another node. Returns false if that could not be found out in time.
+    /// Waits until this node has applied everything that was acknowledged before this call, for example the
+    /// creation of a user on another node. Returns false on timeout.
     pub async fn catch_up(&self, timeout: Duration) -> bool {
         if self.read_index_now().is_some() {
             return true;
@@ -187,7 +184,7 @@ impl Database {
         Ok(self.replica.is_led_by(leader).then_some(index))
     }
 
-    /// Like [`Database::read_index`], but with another time limit.
+    /// Like [`Database::read_index`], but with a custom timeout.
     pub async fn read_index_within(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
         if let Some(point) = self.read_index_now() {
             return Ok(point);
@@ -201,9 +198,10 @@ impl Database {
         Ok(point)
     }
 
-    /// Waits until this node has applied an index that is committed. Returns false if that takes too long.
+    /// Waits until a committed index is applied locally. Returns false on timeout.
     ///
-    /// The leader holds back the news of its last commit for a moment. The question for a read index makes it tell at once.
+    /// The leader briefly delays announcing its latest commit. A read index request makes it do so
+    /// immediately.
     pub async fn wait_for_bookmark(&self, index: LogIndex, timeout: Duration) -> bool {
         let mut applied = std::pin::pin!(self.replica.wait_for(index, timeout));
         tokio::select! {
@@ -213,8 +211,8 @@ impl Database {
         }
     }
 
-    /// Returns the last read index if it was asked for at `since` or later, and how long ago that was. Every write
-    /// that was acknowledged before then is at or before this index.
+    /// Returns the last read index and its age, if it was requested at or after `since`. It covers every
+    /// write acknowledged before then.
     pub fn read_index_since(&self, since: Instant) -> Option<(LogIndex, Duration)> {
         if let Some(point) = self.read_index_now() {
             return Some((point, Duration::ZERO));
@@ -232,7 +230,8 @@ impl Database {
     }
 }
 
-/// Returns the function that asks for a read index. A closed database applies nothing more, so its reads time out at once.
+/// Returns the function that requests a read index. A closed database applies nothing more, so its reads time
+/// out immediately.
 fn read_index(
     raft: Consensus,
     replica: Arc<ReplicaState>,

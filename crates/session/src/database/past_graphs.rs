@@ -1,4 +1,4 @@
-//! The graphs of past moments that the readers of one database share.
+//! A cache of historical graphs, shared by the readers of a database.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -17,16 +17,16 @@ pub struct PastGraph {
 
 #[derive(Default)]
 pub struct PastGraphs {
-    /// Those that a transaction may still use, by their transaction numbers.
+    /// Graphs that may still be in use, by transaction number.
     pub(crate) in_use: Mutex<BTreeMap<u64, Weak<PastGraph>>>,
-    /// The one that was asked for last, and when.
+    /// The most recently requested graph and the time of the request.
     last: Mutex<Option<(Arc<PastGraph>, Instant)>>,
-    /// Held while one is built, so that readers who come together build it once.
+    /// Held during reconstruction so that concurrent readers build a graph only once.
     pub(crate) building: Mutex<()>,
 }
 
 impl PastGraphs {
-    /// Returns a graph that is built already.
+    /// Returns a cached graph.
     pub fn find(&self, number: u64) -> Option<Arc<PastGraph>> {
         self.in_use.lock().get(&number)?.upgrade().inspect(|found| self.keep(found))
     }
@@ -42,7 +42,7 @@ impl PastGraphs {
     }
 }
 
-/// Freeing a large graph takes long.
+/// Freeing a large graph is slow.
 fn free_elsewhere(graph: Option<(Arc<PastGraph>, Instant)>) {
     if graph.is_some() {
         tokio::task::spawn_blocking(move || drop(graph));

@@ -28,23 +28,23 @@ const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Why a forwarded request failed.
 #[derive(Debug)]
 pub enum ForwardError {
-    /// The leader has answered with this failure.
+    /// The leader responded with this failure.
     Answered(Failure),
-    /// The connection was lost or never made. What was sent may have been done or not.
+    /// The connection was lost or never established. The outcome is unknown.
     Lost(String),
     /// The request cannot be encoded as a message. Nothing was sent.
     Invalid(Failure),
-    /// The records differ from those that the client has already.
+    /// The records differ from those already sent to the client.
     Differs,
-    /// COMMIT has succeeded, but its bookmark is not of the database that was meant. The key of the transaction is not in
-    /// that database's log, so a lookup would wrongly say that it can run again.
+    /// COMMIT succeeded, but its bookmark is for an unexpected database. The key is not in the expected
+    /// database's log, so a lookup would wrongly allow a retry.
     CommittedElsewhere,
-    /// This node has no memory for an answer to PULL. The statement may have been done.
+    /// This node has no memory for the PULL response. The statement may have committed.
     NoMemory(Failure),
 }
 
 impl ForwardError {
-    /// Returns the failure that the client is told, if the request certainly was not done.
+    /// Returns the client-facing failure for a request that is known to have had no effect.
     pub fn into_failure(self, node: MemberId) -> Failure {
         match self {
             ForwardError::Answered(failure)
@@ -65,7 +65,7 @@ fn unreachable(node: MemberId, why: &str) -> Failure {
     )
 }
 
-/// A request that was written earlier, whose answer comes before that of the current request.
+/// An earlier request whose response precedes the current one.
 enum Owed {
     Begin,
     Run,
@@ -74,19 +74,17 @@ enum Owed {
 /// A connection to the leader.
 pub struct ForwardConnection {
     client: PeerClient,
-    /// The place of the connection in the pool.
     key: PoolKey,
     /// The database of all transactions, as [`crate::database::bookmark_prefix`] writes it.
     bookmark_prefix: Arc<str>,
     leader: watch::Receiver<Option<MemberId>>,
-    /// Pays for the records that pass through this node.
+    /// Accounts for the records that pass through this node.
     memory: Arc<TenantMemory>,
-    /// Pays for the requests until they are sent.
+    /// Accounts for the requests until they are sent.
     request_memory: OutputMemory,
-    /// The requests that were written and are not answered yet, without the current one.
+    /// The requests awaiting a response, excluding the current one.
     owed: VecDeque<Owed>,
-    /// The leader's numbers of the statements whose RUN it has answered, in the order of the calls of `run`.
-    /// None if it gave no number, because there is no transaction.
+    /// The leader's query ids for acknowledged RUNs, in order. None outside an explicit transaction.
     qids: Vec<Option<i64>>,
     /// The number of statements that were given to `run`.
     result: usize,
@@ -95,10 +93,10 @@ pub struct ForwardConnection {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ExchangeState {
-    /// Both sides agree on the state of the conversation, so the connection can be reused.
+    /// Both sides agree on the protocol state, so the connection can be reused.
     Ready,
     AwaitingResponse,
-    /// The leader has answered with a failure, and ignores everything until RESET.
+    /// The leader sent a failure, and ignores everything until RESET.
     Failed,
 }
 
@@ -133,21 +131,21 @@ impl ForwardConnection {
         (self.state == ExchangeState::Ready && self.owed.is_empty()).then_some((self.client, self.key))
     }
 
-    /// Returns the options with the bookmark prefix of the database in place of its name. On the other member, the name may stand
-    /// for another database by now, and a transaction that runs again would be committed there.
+    /// Returns the options with the database name replaced by its bookmark prefix. The name may have been
+    /// reused on the other member, and a replayed transaction would then commit to the wrong database.
     fn addressed(&self, options: &TransactionOptions) -> TransactionOptions {
         TransactionOptions { database: Some(Arc::clone(&self.bookmark_prefix)), ..options.clone() }
     }
 
-    /// Writes BEGIN. It is sent together with the next request whose answer is awaited.
+    /// Buffers BEGIN until the next request that awaits a response.
     pub fn begin(&mut self, options: &TransactionOptions) -> Result<(), ForwardError> {
         self.client.send_begin(&self.addressed(options)).map_err(invalid)?;
         self.owed.push_back(Owed::Begin);
         Ok(())
     }
 
-    /// Writes RUN. It is sent together with the next request whose answer is awaited. Statements are numbered
-    /// from 0 in the order of these calls.
+    /// Buffers RUN until the next request that awaits a response. Statements are numbered from 0 in call
+    /// order.
     pub fn run(
         &mut self,
         query: &str,
@@ -167,8 +165,8 @@ impl ForwardConnection {
         Ok(())
     }
 
-    /// Pulls records of a statement and passes them on unchanged. `seen` is what has come over this
-    /// connection. `has` is what the client has already: it is compared, and not sent again.
+    /// Pulls a statement's records and relays them unchanged. `seen` tracks the records from this connection.
+    /// `has` tracks those already sent to the client, which are compared instead of resent.
     pub async fn pull<R: RecordSink>(
         &mut self,
         statement: usize,
@@ -179,8 +177,7 @@ impl ForwardConnection {
         has: Seen,
     ) -> Result<PullReply, ForwardError> {
         if statement >= self.qids.len() && statement + 1 != self.result {
-            // PULL without a number means the last statement. Any other one has to be named by its number,
-            // which comes with the answer to its RUN.
+            // PULL defaults to the last statement. Any other needs the query id from its RUN response.
             self.send().await?;
         }
         let qid = self.qids.get(statement).copied().flatten();
@@ -222,17 +219,16 @@ impl ForwardConnection {
                 return Err(ForwardError::Differs);
             }
             let flushed = passing.flush_if_full().await;
-            // This is what the client has received if the connection breaks now.
+            // Record the progress in case the connection breaks.
             *seen = passing.seen;
             if flushed.is_err() {
-                // The client has gone away. The leader sees that this connection is closed, and ends the
-                // statement.
+                // The client disconnected. The leader cancels the statement when this connection closes.
                 return Err(ForwardError::Answered(Failure::terminated()));
             }
         }
     }
 
-    /// Sends everything that is written, and takes the answers that come before that of the current request.
+    /// Flushes buffered requests and reads the responses that precede the current one.
     async fn send(&mut self) -> Result<(), ForwardError> {
         self.state = ExchangeState::AwaitingResponse;
         let flushing = async { Ok(self.client.flush().await?) };
@@ -258,7 +254,7 @@ impl ForwardConnection {
         Ok(())
     }
 
-    /// Sends the current request and returns the summary in its answer.
+    /// Sends the current request and returns the summary in its response.
     async fn summary(&mut self) -> Result<Map, ForwardError> {
         self.send().await?;
         let response = answer(self.client.response(), &mut self.leader, self.key.node).await;
@@ -288,7 +284,7 @@ impl ForwardConnection {
         }
     }
 
-    /// Rolls back. Returns true if the connection can be used like a new one.
+    /// Rolls back. Returns true if the connection can be reused.
     pub async fn rollback(&mut self) -> bool {
         // Closing the connection rolls back as well.
         match self.state {
@@ -323,15 +319,14 @@ impl ForwardConnection {
     }
 }
 
-/// Waits for the next answer. Gives up if the node is known to have lost its leadership and has had some time
-/// to say so itself.
+/// Waits for the next response. Fails if the node is known to be deposed and stays silent for a grace period.
 pub(super) async fn answer<T>(
     response: impl Future<Output = Result<T, ClientError>>,
     leader: &mut watch::Receiver<Option<MemberId>>,
     node: MemberId,
 ) -> Result<T, ClientError> {
     let deposed = async {
-        // An error means that this node stops.
+        // An error means that this node is stopping.
         let _ = leader.wait_for(|leader| leader.is_some_and(|leader| leader != node)).await;
         tokio::time::sleep(FORWARD_DEPOSED_GRACE).await;
     };
@@ -350,7 +345,7 @@ fn invalid(error: ClientError) -> ForwardError {
     ForwardError::Invalid(Failure::new(codes::INVALID_REQUEST, gql::PROTOCOL_ERROR, error.to_string()))
 }
 
-/// Returns the log index in the answer to COMMIT.
+/// Returns the log index in the COMMIT response.
 fn committed_at(summary: &Map, database: &str) -> Result<LogIndex, ForwardError> {
     let index = match summary.get("bookmark") {
         Some(Value::String(text)) => parse_bookmark(database, text),

@@ -1,10 +1,10 @@
-//! Forwards writes from a node that does not lead to the leader, as Bolt over a stream of the peer transport.
+//! Forwards writes from a follower to the leader, using Bolt over the peer transport.
 //!
-//! The follower acts as a client of the leader. It opens a Bolt connection of the version that its own client
-//! speaks, or takes one from a pool. It sends the statement with the client's options, and passes the records
-//! on unchanged. What it sends has a key (`samyama_replica::keys`), so that a request whose answer is lost can be sent
-//! again. `crates/replica/src/submit/key_allocator.rs` draws the keys, and `seen.rs` remembers what the client has received. The session
-//! (`crate::run`) decides what to do when a leader is lost.
+//! The follower acts as a client of the leader. It opens or reuses a Bolt connection with its own client's
+//! protocol version, sends the statement with the client's options, and relays the records unchanged.
+//! Requests carry a key (`samyama_replica::keys`), so they can be retried after a lost response.
+//! `crates/replica/src/submit/key_allocator.rs` allocates the keys, and `seen.rs` tracks what the client has
+//! received. The session (`crate::run`) handles failover.
 
 mod connection;
 mod seen;
@@ -36,7 +36,7 @@ use crate::shares::memory::TenantMemory;
 pub use self::connection::{ForwardConnection, ForwardError};
 pub use self::seen::Seen;
 
-/// Returns how this member tells the leader who its client is. The leader believes it.
+/// Returns the credentials that assert the client's identity to the leader, which trusts them.
 fn credentials(principal: &Principal) -> Auth {
     let logon = principal.user().map(|user| serde_json::to_string(user).unwrap_or_default());
     let scheme = if logon.is_some() { FORWARDED } else { "none" };
@@ -47,8 +47,7 @@ fn credentials(principal: &Principal) -> Auth {
 /// A connection to another member.
 type PeerClient = samyama_bolt::client::Client<PeerStream>;
 
-/// Connections that can stand in for each other: to the same member, for the same user, in the same version of Bolt, and
-/// with the same form of date-times.
+/// Identifies interchangeable connections: same member, user, Bolt version and date-time encoding.
 #[derive(Clone, PartialEq, Eq)]
 struct PoolKey {
     node: MemberId,
@@ -59,19 +58,20 @@ struct PoolKey {
 
 /// The connections to other members. All databases share them.
 pub struct Forwarder {
-    /// None if nothing is kept on disk. Then there are no other members.
+    /// None for an in-memory node, which has no peers.
     raft: Option<RaftProcess>,
     connect_timeout: Duration,
-    /// The largest number of idle connections to one member.
+    /// The maximum number of idle connections to one member.
     idle_max: usize,
-    /// The idle connections to each member, least recently used first. They are logged on, and nothing is open on them.
+    /// The idle connections to each member, least recently used first. They are authenticated and have no
+    /// open transactions or results.
     pool: Mutex<HashMap<MemberId, VecDeque<(PeerClient, PoolKey)>>>,
     /// The queues for new connections, by member and by whether the user's share is limited.
     connecting: Mutex<HashMap<(MemberId, bool), Arc<Semaphore>>>,
 }
 
 impl Forwarder {
-    /// `connect_timeout` has to be enough for the connection, TLS and the greetings of the peers.
+    /// `connect_timeout` must cover the TCP, TLS and peer handshakes.
     pub fn new(raft: Option<RaftProcess>, connect_timeout: Duration, connections_max: usize) -> Arc<Self> {
         // The leader most likely has the same limit, and idle connections must not use it up.
         let idle_max = FORWARD_POOL_MAX.min(connections_max / 10);
@@ -84,9 +84,8 @@ impl Forwarder {
         })
     }
 
-    /// Returns a connection to a member, in the version that the client speaks. If it comes from the pool, it
-    /// may turn out to be dead. `bookmark_prefix` names the database for which the connection is used now, and `leader` tells who
-    /// leads it.
+    /// Returns a connection to a member with the client's protocol version. A pooled connection may be dead.
+    /// `bookmark_prefix` identifies the target database, and `leader` tracks its leader.
     pub async fn open(
         &self,
         node: MemberId,
@@ -129,7 +128,8 @@ impl Forwarder {
         }
     }
 
-    /// Connects in a task of its own, so that a client whose task is isolated does not delay those queued behind it.
+    /// Connects in a separate task, so that a client whose task is isolated does not delay those queued
+    /// behind it.
     async fn connect(
         &self,
         raft: RaftProcess,
@@ -145,7 +145,7 @@ impl Forwarder {
         let connecting = async move {
             let turn = timeout(FORWARD_SILENCE_MAX, queue.acquire()).await?;
             let stream = raft.open_stream(node, connect_timeout).await;
-            // A busy leader answers the logon of an ordinary user late.
+            // A busy leader is slow to log in ordinary users.
             drop(turn);
             timeout(FORWARD_SILENCE_MAX, async { PeerClient::connect(stream?, &introduction).await }).await
         };
@@ -155,7 +155,7 @@ impl Forwarder {
         }
     }
 
-    /// Puts a connection into the pool, if both sides agree that nothing is open or unanswered on it.
+    /// Returns a connection to the pool if it is idle and in sync.
     pub fn give_back(&self, forward: ForwardConnection) {
         let Some((client, key)) = forward.into_idle() else { return };
         let mut pool = self.pool.lock();
@@ -166,7 +166,7 @@ impl Forwarder {
         idle.push_back((client, key));
     }
 
-    /// Checks that a request that was sent to a member at `sent_at`, and got no answer, may run again elsewhere.
+    /// Checks whether a request sent at `sent_at` that got no response may be retried elsewhere.
     ///
     /// # Errors
     /// The member has crashed since. Drivers do not retry this failure. The caller must make sure that nothing was committed.

@@ -1,9 +1,9 @@
-//! What a client has received of a result, in a form that shows whether another run gives the same.
+//! A digest of the records sent to a client, used to verify that a replay matches.
 
 use samyama_api::RecordSink;
 use samyama_graph::Digest;
 
-/// The records that were sent to a client, as their number and a hash of all of them in order.
+/// The count and running hash of the records sent to a client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Seen {
     pub count: u64,
@@ -18,12 +18,12 @@ impl Seen {
     }
 }
 
-/// Passes records on to a client that may have the first ones already.
+/// Relays records, skipping the prefix that the client already has.
 pub(super) struct Passing<'a, R> {
     records: &'a mut R,
-    /// What has come over this connection.
+    /// The records received on this connection.
     pub seen: Seen,
-    /// What the client has already.
+    /// The records already sent to the client.
     has: Seen,
     /// Whether the records differ from those that the client has.
     pub differs: bool,
@@ -34,7 +34,7 @@ impl<'a, R: RecordSink> Passing<'a, R> {
         Self { records, seen, has, differs: false }
     }
 
-    /// Passes a record on, or compares it if the client has it already.
+    /// Relays a record, or compares it if the client has it already.
     pub fn raw(&mut self, record: &[u8]) {
         self.seen.note(record);
         if self.seen.count > self.has.count {
@@ -45,7 +45,7 @@ impl<'a, R: RecordSink> Passing<'a, R> {
     }
 
     /// # Errors
-    /// The client has gone away.
+    /// The client disconnected.
     pub async fn flush_if_full(&mut self) -> std::io::Result<()> {
         self.records.flush_if_full().await
     }

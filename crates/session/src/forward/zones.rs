@@ -1,10 +1,9 @@
-//! Time zones by name, for Bolt. They are the executor's, so that a name means the same in a query and in a
-//! parameter.
+//! Named time zones for Bolt, shared with the executor so that queries and parameters agree.
 
 use samyama_bolt::packstream::Zones;
 use samyama_exec::expression::functions::{zone_offset_at_instant, zone_offset_at_local};
 
-/// The IANA time zones that are part of the program.
+/// The bundled IANA time zone database.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BundledZones;
 
@@ -29,7 +28,7 @@ mod tests {
         assert_eq!(BundledZones.offset_at_instant("Europe/Stockholm", summer), Some(7_200));
         assert_eq!(BundledZones.offset_at_local("Europe/Stockholm", summer), Some(7_200));
         assert_eq!(BundledZones.offset_at_instant("Mars/Olympus", summer), None);
-        // The clock shows 2025-10-26 02:30 twice. The first time counts, when it is still summer time.
+        // 2025-10-26 02:30 is ambiguous. The earlier instant, in daylight saving time, wins.
         assert_eq!(BundledZones.offset_at_local("Europe/Stockholm", 1_761_445_800), Some(7_200));
     }
 }

@@ -1,4 +1,5 @@
-//! The change identifiers of the feed. One names a place between two changes of one database, and is valid on all its members.
+//! Change feed cursors. A cursor is a position between two changes of a database and is valid on all its
+//! members.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -16,7 +17,7 @@ const VERSION: u8 = 1;
 const ALL: u32 = u32::MAX;
 const NUMBER_MAX: u64 = i64::MAX.cast_unsigned();
 
-/// Tells a database from all others, also from one that was restored with its UUID and repeats its transaction numbers.
+/// Uniquely identifies a database, even against a restored one with the same UUID and transaction numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Source(u32);
 
@@ -31,19 +32,19 @@ impl Source {
 pub struct Cursor {
     pub source: Source,
     pub number: u64,
-    /// How many changes of that transaction lie before it.
+    /// The number of that transaction's changes before the cursor.
     pub seen: u32,
-    /// A part of the fingerprint after that transaction. It finds a cluster whose disks were set back.
+    /// Part of the fingerprint after that transaction. Detects a cluster whose disks were rolled back.
     check: u32,
 }
 
 impl Cursor {
-    /// Returns the place after a whole transaction.
+    /// Returns the cursor after a whole transaction.
     pub fn after(source: Source, position: Position) -> Self {
         Self { source, number: position.number, seen: ALL, check: position.fingerprint as u32 }
     }
 
-    /// Returns the place after the first changes of its transaction.
+    /// Returns the cursor after the first `seen` changes of its transaction.
     pub fn within(self, seen: u32) -> Self {
         Self { seen, ..self }
     }

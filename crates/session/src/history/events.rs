@@ -14,7 +14,7 @@ fn map_of<const N: usize>(pairs: [(&str, Value); N]) -> Map {
     Map::from_pairs(pairs.map(|(key, value)| (Arc::from(key), value)))
 }
 
-/// Turns ids into names. The graph is that after the change, or a later one.
+/// Resolves ids to names, using the graph as of the change or later.
 pub struct Names<'a> {
     pub graph: &'a Graph,
     pub uuid: &'a str,
@@ -87,7 +87,7 @@ impl Names<'_> {
     }
 }
 
-/// `server` is the Bolt address of the node that has run the transaction, if that is still a member.
+/// `server` is the Bolt address of the node that ran the transaction, if it is still a member.
 pub fn metadata(record: &Record<'_>, origin: &Origin, database: &Database, server: Value) -> Map {
     let ([executing, authenticated, metadata], connection) = (origin.users_and_metadata(), origin.connection);
     map_of([

@@ -1,7 +1,7 @@
-//! What clients can do with the history of a database (`samyama_replica::history`).
+//! Client access to a database's history (`samyama_replica::history`).
 //!
-//! - [`request`]: the keys of a transaction's metadata that name a moment, or wait for changes.
-//! - [`past`]: the graphs of such moments, which readers share.
+//! - [`request`]: the transaction metadata keys for time travel and waiting for changes.
+//! - [`past`]: shared historical graphs.
 //! - [`cursor`], [`events`] and [`selectors`]: the ids, the maps and the filters of Neo4j's change feed.
 //! - [`retention`]: the task that keeps the histories within their limits.
 

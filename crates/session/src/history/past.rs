@@ -1,4 +1,5 @@
-//! Builds the graph of a past moment. Readers of the same moment share one, and whoever builds it pays for it.
+//! Reconstructs historical graphs. Readers of the same point in time share one graph, charged to the reader
+//! that built it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,14 +20,14 @@ use crate::database::past_graphs::PastGraph;
 use crate::node::resources::SessionState;
 use crate::shares::memory::{Charge, TenantMemory};
 
-/// How often a thread that waits for the graph of another reader checks whether its statement has to end.
+/// How often to check for cancellation while another reader builds the graph.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The limits on time and memory are checked after this many effects, or this many bytes.
 const STEP: (u32, isize) = (256, 256 << 10);
-/// A client may name a time that is this much ahead of the node's clock.
+/// How far a requested time may be ahead of the node's clock.
 const CLOCK_SKEW_US_MAX: u64 = 1_000_000;
 
-/// Returns whether this node has applied all transactions of a moment, whatever the others have.
+/// Returns whether this node is certain to have applied every transaction up to a point in time.
 pub fn is_applied(database: &Database, moment: Moment) -> bool {
     let last = database.published().view.transaction_number();
     match moment {
@@ -37,7 +38,7 @@ pub fn is_applied(database: &Database, moment: Moment) -> bool {
     }
 }
 
-/// Returns the number of the last transaction of a moment. `present` is the view of the reader.
+/// Returns the last transaction at a point in time. `present` is the reader's view.
 pub fn number_of(session: &SessionState, moment: Moment, present: &Graph) -> Result<u64, ExecError> {
     let (SessionState { node_context, database, .. }, last) = (session, present.transaction_number());
     match moment {
@@ -63,7 +64,8 @@ pub fn number_of(session: &SessionState, moment: Moment, present: &Graph) -> Res
     }
 }
 
-/// Returns the graph after transaction `number`, which is not after `present`. Holds this thread until it is built.
+/// Returns the graph after transaction `number`, which must not be after `present`. Blocks this thread until
+/// it is built.
 pub fn graph_at(
     session: &SessionState,
     number: u64,
@@ -131,12 +133,12 @@ fn build(
 /// Charges the memory of a graph while it is built.
 struct Meter<'a> {
     memory: Option<&'a Arc<TenantMemory>>,
-    /// The balance of this thread's allocations at the beginning.
+    /// This thread's net allocation at the start.
     begun: isize,
     /// The effects since the last check, and the bytes at that check.
     checked: (u32, isize),
     charge: Option<Charge>,
-    /// What the effects until the next check may allocate.
+    /// Memory reserved for the effects up to the next check.
     ahead: Option<Reservation>,
 }
 

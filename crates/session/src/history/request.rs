@@ -1,4 +1,4 @@
-//! The keys of a transaction's metadata that are about the history.
+//! Transaction metadata keys for history access.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub const AS_OF_KEY: &str = "samyama.as_of";
 pub const CHANGES_AFTER_KEY: &str = "samyama.changes_after";
 pub const WAIT_KEY: &str = "samyama.wait_ms";
 
-/// Names the state of a database after a transaction, or at a time in microseconds since 1970.
+/// A point in a database's history: a transaction number, or a time in microseconds since the Unix epoch.
 #[derive(Clone, Copy, Debug)]
 pub enum Moment {
     Transaction(u64),
@@ -51,11 +51,11 @@ impl Moment {
     }
 }
 
-/// What a read transaction wants instead of the present graph.
+/// What a read transaction requests instead of the current graph.
 pub enum HistoryRequest {
-    /// The graph of a moment. The transaction keeps it here once it is built.
+    /// A historical graph, cached here once built.
     AsOf(Moment, OnceLock<Arc<PastGraph>>),
-    /// A graph with changes after a cursor, or the present one after this time.
+    /// Waits for changes after a cursor, falling back to the current graph on timeout.
     ChangesAfter(Cursor, Duration),
 }
 
@@ -84,7 +84,7 @@ impl HistoryRequest {
         Ok(Some(Arc::new(request)))
     }
 
-    /// Returns the failure for a transaction that cannot follow this request.
+    /// Returns the failure for a transaction that cannot honor this request.
     pub fn refusal(&self, needed: &str) -> Failure {
         let key = if matches!(self, Self::AsOf(..)) { AS_OF_KEY } else { CHANGES_AFTER_KEY };
         invalid(format!("{key} needs {needed}."))

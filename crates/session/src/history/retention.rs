@@ -1,4 +1,4 @@
-//! Drops what is too old from the histories of this node, and keeps them within their common part of the memory.
+//! Evicts expired history and keeps all histories within their shared memory budget.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::memory::MemoryManager;
 use crate::node::NodeContext;
 
 const INTERVAL: Duration = Duration::from_millis(250);
-/// The memory counts as full while less than this part of the limit is left before graphs may not grow.
+/// Memory counts as full when the headroom for graph growth is below this percentage of the limit.
 const FULL_BELOW_PERCENT: u64 = 2;
 
 /// Returns the limit of one history.

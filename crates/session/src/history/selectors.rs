@@ -1,4 +1,4 @@
-//! The selectors of `db.cdc.query`. An event is wanted if it fulfils all fields of at least one selector.
+//! The selectors of `db.cdc.query`. An event is returned if it matches all fields of at least one selector.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ const FOR_ALL: [&str; 6] =
 const FOR_NODES: [&str; 3] = ["elementId", "key", "labels"];
 const FOR_RELATIONSHIPS: [&str; 5] = ["elementId", "key", "type", "start", "end"];
 
-/// Selectors whose fields are known, and have the right types. No selector at all stands for every event.
+/// Validated selectors. An empty list matches every event.
 pub struct Selectors(Vec<Arc<Map>>);
 
 impl Selectors {
@@ -78,7 +78,7 @@ fn refused(why: &str) -> ExecError {
     ExecError::argument_error("InvalidArgumentValue", format!("Invalid db.cdc.query selector: {why}."))
 }
 
-/// `event` can also be the start or the end of a relationship's event.
+/// `event` can also be an endpoint of a relationship event.
 fn fulfils(event: &Map, metadata: &Map, selector: &Map) -> bool {
     selector.iter().all(|(name, wanted)| match &**name {
         "select" => {

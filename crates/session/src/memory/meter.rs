@@ -1,8 +1,7 @@
-//! What the operating system says about memory: how much this process uses, how much it may use, and how
-//! much is left. This works on Linux only; elsewhere nothing is known.
+//! Reads memory usage, limits and availability from the operating system. Linux only.
 //!
-//! A container is a control group (cgroup) with a limit. Version 2 and version 1 of cgroups have different
-//! files, and both can be mounted at the same time. A limit of any group above the process's own also holds.
+//! Container limits come from cgroups. Versions 1 and 2 use different files and can both be mounted. The
+//! limits of all ancestor groups also apply.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -13,11 +12,11 @@ use std::sync::{PoisonError, RwLock};
 struct CgroupVersion {
     /// The names of the controllers in `/proc/self/cgroup`; empty for version 2.
     controllers: &'static str,
-    /// Where the groups are mounted. Some systems mount version 2 beside version 1.
+    /// Where the groups are mounted. Some systems mount version 2 alongside version 1.
     mounts: &'static [&'static str],
     limit: &'static str,
     usage: &'static str,
-    /// The line of `memory.stat` with the bytes of cached files, which the system frees when it needs memory.
+    /// The `memory.stat` field for reclaimable page cache.
     cached: &'static str,
 }
 
@@ -38,16 +37,16 @@ const VERSIONS: [CgroupVersion; 2] = [
     },
 ];
 
-/// Memory that this process shares with others: that of the machine, or that of a cgroup.
+/// The memory limit of the machine or a cgroup, shared with other processes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemoryLimit {
-    /// What sets the limit, for people.
+    /// A human-readable name for the source of the limit.
     pub name: String,
     pub bytes: u64,
     pub left_bytes: u64,
 }
 
-/// Returns the machine and all cgroups with a limit that hold this process.
+/// Returns the limits of the machine and of every cgroup containing this process.
 pub fn rooms() -> Vec<MemoryLimit> {
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     machine().into_iter().chain(limited_groups(&groups)).collect()
@@ -60,7 +59,7 @@ fn machine() -> Option<MemoryLimit> {
     Some(MemoryLimit { name: "this machine".into(), bytes, left_bytes })
 }
 
-/// Returns the number behind a name in lines such as `MemTotal:  24576 kB`.
+/// Returns the number after a name in lines such as `MemTotal:  24576 kB`.
 fn field(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| {
         let mut words = line.split_whitespace();
@@ -79,7 +78,7 @@ fn limited_groups(groups: &str) -> Vec<MemoryLimit> {
         let Some(own) = own else { continue };
         for mount in version.mounts {
             let own = own.trim_start_matches('/');
-            // Inside a container, the path can be that of the host. Then only the mount itself exists.
+            // Inside a container the path may be the host's, in which case only the mount root exists.
             found.extend(
                 Path::new(own).ancestors().filter_map(|path| room(version, Path::new(mount).join(path))),
             );
@@ -90,7 +89,7 @@ fn limited_groups(groups: &str) -> Vec<MemoryLimit> {
 
 fn room(version: &CgroupVersion, directory: PathBuf) -> Option<MemoryLimit> {
     let number = |name| fs::read_to_string(directory.join(name)).ok()?.trim().parse::<u64>().ok();
-    // Version 2 says `max`, version 1 a number near 2^63, if there is no limit.
+    // Without a limit, version 2 reports `max` and version 1 a number near 2^63.
     let bytes = number(version.limit).filter(|bytes| *bytes < 1 << 60)?;
     let cached = fs::read_to_string(directory.join("memory.stat")).ok();
     let cached = cached.and_then(|text| field(&text, version.cached)).unwrap_or(0);
@@ -99,7 +98,7 @@ fn room(version: &CgroupVersion, directory: PathBuf) -> Option<MemoryLimit> {
     Some(MemoryLimit { name, bytes, left_bytes: bytes.saturating_sub(used) })
 }
 
-/// The `statm` files of the worker processes whose memory counts as that of this process.
+/// The `statm` files of the worker processes whose memory counts toward this process.
 static WORKERS: RwLock<Vec<File>> = RwLock::new(Vec::new());
 
 /// Adds the memory of a child process to all measurements, until it ends.
@@ -109,7 +108,7 @@ pub fn include_process(pid: u32) {
     workers.extend(File::open(format!("/proc/{pid}/statm")).ok());
 }
 
-/// Returns the resident pages of a process that no file backs, or 0 if it has ended.
+/// Returns a process's anonymous resident pages, or 0 if it has exited.
 fn anonymous_pages(statm: &File) -> u64 {
     let mut text = [0; 128];
     let length = statm.read_at(&mut text, 0).unwrap_or(0);
@@ -131,8 +130,7 @@ impl Meter {
         Self { statm: File::open("/proc/self/statm").ok(), page_bytes: rustix::param::page_size() as u64 }
     }
 
-    /// Returns the memory of the process that the system cannot free by itself, or 0 if that is not known.
-    /// Pages of files, for example of the program, are not counted.
+    /// Returns the process's unreclaimable memory, excluding file-backed pages, or 0 if unknown.
     pub fn bytes(&self) -> u64 {
         let workers = WORKERS.read().unwrap_or_else(PoisonError::into_inner);
         self.statm.iter().chain(&*workers).map(anonymous_pages).sum::<u64>() * self.page_bytes

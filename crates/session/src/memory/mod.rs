@@ -1,11 +1,11 @@
-//! Keeps the memory of the process below its limit, so that the system does not kill it.
+//! Keeps the process below its memory limit to avoid the OOM killer.
 //!
-//! Nobody can count every allocation of a process that also runs Python, so the memory manager measures what the
-//! process uses (`machine`) and adds what was promised: statements, results that wait for their readers and
-//! half-received messages take memory before they use it. If too little is left, the taker is refused by
-//! name. `docs/architecture/resource_limits.md` has the reasons.
+//! Tracking every allocation is impractical in a process that also runs Python, so the manager measures
+//! actual usage (`meter`) and adds outstanding reservations. Statements, buffered results and partially
+//! received messages reserve memory before using it, and fail if too little is left. See
+//! `docs/architecture/resource_limits.md`.
 //!
-//! The log is applied whatever is left: a follower that refused an entry would no longer equal the others.
+//! Log entries are always applied, because a follower that rejected one would diverge.
 
 pub mod meter;
 
@@ -18,50 +18,50 @@ use samyama_exec::MemoryWaiters;
 
 use self::meter::Meter;
 
-/// The share of the machine or container that the process may use if no limit is set, in per cent. The rest
-/// is for copies that are short-lived, such as the encoded form of a large transaction.
+/// The default limit, as a percentage of machine or container memory. The rest covers transient copies, such
+/// as a large encoded transaction.
 const SHARE_PERCENT: u64 = 80;
-/// The graph may grow while at most this share of the limit is used, in per cent.
+/// The graph may grow while usage is at most this percentage of the limit.
 const GROWTH_PERCENT: u64 = 90;
-/// While deleted nodes and relationships are not replaced yet, the graph may grow up to this share. What they have
-/// freed lies between other data, so the system does not get it back and the measurement does not fall. But the
-/// allocator uses it for new data, which then do not raise the measurement either.
+/// The growth threshold while deleted entities have not been replaced. Their memory is fragmented and not
+/// returned to the system, so measured usage does not fall. The allocator reuses it for new data, so usage
+/// does not rise either.
 const REFILL_PERCENT: u64 = 96;
-/// Deletions are only followed while more than this share is used. Below it, the graph may grow anyway.
+/// Deletions are only tracked while more than this share is used. Below it, the graph may grow anyway.
 const DELETIONS_PERCENT: u64 = 70;
 /// A statement that has added less than this to the graph relies on the last measurement.
 const GROWTH_UNMEASURED_BYTES: usize = 1 << 20;
 const MEASURE_EVERY: Duration = Duration::from_millis(100);
-/// The allocator keeps freed memory for a second. It is told to return it each time after this many measurements.
+/// The allocator retains freed memory for a second. It is purged once per this many measurements.
 const RETURN_EVERY: u64 = 12;
 
 /// Above this share of the limit, freed memory is returned before a measurement, but at most once in `PURGE_INTERVAL`.
 const PURGE_PERCENT: u64 = 70;
 const PURGE_INTERVAL: Duration = Duration::from_millis(10);
-/// The same while a small node starts.
+/// The purge interval while a small node starts.
 const START_PURGE_INTERVAL: Duration = Duration::from_millis(1);
 
-/// A node with a lower limit than this gives up some speed to waste less memory.
+/// Below this limit, a node trades some speed for lower memory overhead.
 const LARGE_NODE_BYTES_MIN: u64 = 4 << 30;
 
-/// The figures from which the memory manager decides.
+/// The memory manager's accounting state.
 #[derive(Clone, Copy, Debug, Default)]
 struct Figures {
-    /// What the process used at the last measurement.
+    /// The last measured usage.
     resident: u64,
-    /// What was taken and not given back.
+    /// Outstanding reservations.
     taken: u64,
-    /// What was given back and is still in the hands of the allocator.
+    /// Released memory that the allocator still holds.
     returned: u64,
-    /// An estimate of everything that nobody takes: the graph, the log, caches, the program itself.
+    /// An estimate of unreserved usage: the graph, log, caches and program.
     rest: u64,
 }
 
 impl Figures {
-    /// Notes a measurement.
+    /// Records a measurement.
     ///
-    /// What was taken may not be in use yet, and what was given back may still belong to the process. So
-    /// `rest` is only known to lie between two bounds, and changes only if it is outside of them.
+    /// Reserved memory may not be in use yet, and released memory may still be resident. A measurement
+    /// therefore only bounds `rest`, which is clamped to those bounds.
     fn measure(&mut self, resident: u64) {
         self.returned = self.returned.saturating_sub(self.resident.saturating_sub(resident));
         self.returned = self.returned.min(resident.saturating_sub(self.rest + self.taken));
@@ -85,7 +85,7 @@ impl Figures {
     }
 }
 
-/// Keeps the budget of memory of one process.
+/// Manages the process's memory budget.
 pub struct MemoryManager {
     pub bytes_max: u64,
     meter: Meter,
@@ -93,7 +93,7 @@ pub struct MemoryManager {
     purged_at: Mutex<Instant>,
     /// See [`MemoryManager::headroom`].
     headroom: AtomicI64,
-    /// The largest number of nodes and relationships since `DELETIONS_PERCENT` was reached.
+    /// The peak number of nodes and relationships since `DELETIONS_PERCENT` was reached.
     entities_peak: AtomicU64,
     /// Whether there are fewer now.
     may_refill: AtomicBool,
@@ -102,7 +102,7 @@ pub struct MemoryManager {
     growth_refused: AtomicU64,
 }
 
-/// The figures for `/metrics`.
+/// The values for `/metrics`.
 #[derive(Clone, Copy, Debug)]
 pub struct MemoryFigures {
     pub bytes_max: u64,
@@ -113,7 +113,7 @@ pub struct MemoryFigures {
 }
 
 impl MemoryManager {
-    /// `bytes_max` is 0 if the limit is to be a share of what the machine or container has.
+    /// A `bytes_max` of 0 derives the limit from the machine or container.
     pub fn new(bytes_max: u64) -> Arc<Self> {
         let least = meter::rooms().into_iter().map(|room| room.bytes).min();
         let bytes_max = match (bytes_max, least) {
@@ -148,8 +148,9 @@ impl MemoryManager {
         }
     }
 
-    /// Returns freed memory to the system at once on a small node, until the result is dropped. A start frees large buffers. If the
-    /// allocator made new pages of those, their unused parts would count as used for ever, which took 40 MB after a start.
+    /// On a small node, returns freed memory to the system promptly until the guard is dropped. Startup frees
+    /// large buffers; if the allocator reused them for new pages, their unused parts would stay resident
+    /// forever (about 40 MB).
     pub fn purge_while_starting(&self) -> mpsc::Sender<()> {
         let (guard, dropped) = mpsc::channel();
         let purge = move || {
@@ -158,13 +159,13 @@ impl MemoryManager {
             }
         };
         if self.bytes_max < LARGE_NODE_BYTES_MIN {
-            // Without the thread, the start only needs more memory.
+            // Without the thread, startup just uses more memory.
             drop(samyama_base::panics::spawn_thread("samyama-purge", purge));
         }
         guard
     }
 
-    /// Measures, and then looks at the figures or changes them.
+    /// Takes a measurement, then gives access to the accounting state.
     fn measured<T>(&self, look: impl FnOnce(&mut Figures) -> T) -> T {
         let mut figures = self.figures.lock();
         let mut resident = self.meter.bytes();
@@ -182,13 +183,13 @@ impl MemoryManager {
         result
     }
 
-    /// Returns how much may be used for the graph to be allowed to grow.
+    /// Returns the usage above which graphs may not grow.
     fn growth_bytes_max(&self) -> u64 {
         let percent = if self.may_refill.load(Ordering::Relaxed) { REFILL_PERCENT } else { GROWTH_PERCENT };
         self.bytes_max / 100 * percent
     }
 
-    /// Notes how many nodes and relationships all databases have. `count` is only called if memory is short.
+    /// Records the total number of nodes and relationships. `count` is only called under memory pressure.
     fn note_entities(&self, count: impl FnOnce() -> u64) {
         if self.figures.lock().rest <= self.bytes_max / 100 * DELETIONS_PERCENT {
             self.entities_peak.store(0, Ordering::Relaxed);
@@ -199,7 +200,7 @@ impl MemoryManager {
         self.may_refill.store(count < peak, Ordering::Relaxed);
     }
 
-    /// Takes `bytes` until they are given back. Returns false, and takes nothing, if they are not left.
+    /// Reserves `bytes`, or returns false if they are not available.
     pub fn take(&self, bytes: usize) -> bool {
         self.measured(|figures| {
             let fits = figures.used().saturating_add(bytes as u64) <= self.bytes_max;
@@ -210,7 +211,7 @@ impl MemoryManager {
         })
     }
 
-    /// Takes `bytes` even if they are not left.
+    /// Reserves `bytes` unconditionally.
     pub(crate) fn overdraw(&self, bytes: usize) {
         self.figures.lock().take(bytes as u64);
     }
@@ -219,12 +220,12 @@ impl MemoryManager {
         self.figures.lock().give_back(bytes as u64);
     }
 
-    /// Returns whether writes that make the graph grow are refused, by the last measurement.
+    /// Returns whether writes that grow the graph are rejected, as of the last measurement.
     pub fn is_full(&self) -> bool {
         self.headroom() < 0
     }
 
-    /// Returns how many more bytes can be used before graphs may not grow, by the last measurement. It can be negative.
+    /// Returns the bytes left below the growth threshold, as of the last measurement. May be negative.
     pub fn headroom(&self) -> i64 {
         self.headroom.load(Ordering::Relaxed)
     }
@@ -239,7 +240,7 @@ impl MemoryManager {
         if bytes < GROWTH_UNMEASURED_BYTES && !self.is_full() {
             return true;
         }
-        // What the statement has added is in use already. As much again is needed to write it to the log.
+        // The added data is already in use. Logging it needs the same amount again.
         self.measured(|figures| figures.used().saturating_add(bytes as u64) <= self.growth_bytes_max())
     }
 
@@ -264,12 +265,12 @@ impl MemoryManager {
     }
 }
 
-/// Measures again and again, until the memory manager is dropped.
+/// Measures periodically until the manager is dropped.
 pub async fn keep_measuring(manager: Weak<MemoryManager>) {
     for round in 1_u64.. {
         tokio::time::sleep(MEASURE_EVERY).await;
         let Some(manager) = manager.upgrade() else { return };
-        // What the allocator has not returned after some seconds is used for something else.
+        // Memory that the allocator has not released after a few seconds has been reused.
         manager.measured(|figures| figures.returned -= figures.returned / 32);
         if round.is_multiple_of(RETURN_EVERY) {
             return_freed_memory();
@@ -277,7 +278,7 @@ pub async fn keep_measuring(manager: Weak<MemoryManager>) {
     }
 }
 
-/// Follows the number of nodes and relationships that `count` returns, until the node stops.
+/// Tracks the entity count until the node stops.
 pub async fn keep_counting(manager: Arc<MemoryManager>, count: impl Fn() -> u64) {
     loop {
         manager.note_entities(&count);
@@ -285,11 +286,11 @@ pub async fn keep_counting(manager: Arc<MemoryManager>, count: impl Fn() -> u64)
     }
 }
 
-/// Makes the allocator return freed memory to the system. It does so when a thread ends; an idle process
-/// would keep the memory for ever. The memory manager cannot tell whether there is any: a start, a bulk write and a
-/// delete all free memory that nobody has taken from it.
+/// Makes the allocator return freed memory to the system, which it does on thread exit. An idle process would
+/// otherwise keep it forever. The manager cannot tell whether there is any, because startup, bulk writes and
+/// deletes all free unreserved memory.
 fn return_freed_memory() {
-    // If no thread can be started now, it is tried again later.
+    // If the thread cannot be spawned, a later call retries.
     drop(std::thread::Builder::new().name("samyama-return".into()).spawn(|| drop(vec![0_u8; 64])));
 }
 

@@ -1,5 +1,4 @@
-//! Ends what a session is doing, from another task: after a RESET, when the client is gone, or when an
-//! operator ends a transaction.
+//! Interrupts a session from another task on RESET, disconnect or termination by an operator.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -11,27 +10,26 @@ use parking_lot::Mutex;
 use samyama_api::Failure;
 use samyama_exec::CancelFlag;
 
-/// Ends what a session is doing, from another task.
 #[derive(Default)]
 pub struct Interrupt {
     raised: AtomicBool,
-    /// The task of the session, while it waits for something. A session does one thing at a time.
+    /// Wakes the session task. One waker suffices because a session does one thing at a time.
     waiting: AtomicWaker,
-    /// The cancel flag of the statement that runs, if one does.
+    /// The running statement's cancel flag.
     pub cancel: Mutex<CancelFlag>,
 }
 
 impl Interrupt {
     /// Interrupts the session.
     pub fn raise(&self) {
-        // A statement that starts at this moment installs its cancel flag first and reads `raised` second. With the opposite
-        // order here, it cannot miss both.
+        // A statement that starts concurrently installs its cancel flag first and reads `raised` second. With
+        // the opposite order here, it cannot miss both.
         self.raised.store(true, Ordering::Release);
         self.cancel.lock().raise();
         self.waiting.wake();
     }
 
-    /// Forgets an earlier interrupt, so that it does not end what the session does next.
+    /// Clears the interrupt so that it does not affect the next request.
     pub fn clear(&self) {
         *self.cancel.lock() = CancelFlag::default();
         self.raised.store(false, Ordering::Release);
@@ -53,8 +51,9 @@ impl Interrupt {
     /// Returns the result of `work`, or a failure if the session is interrupted first. If `work` does not
     /// have to wait, this costs nothing extra.
     ///
-    /// The failure promises that nothing was committed, so work that may commit is not guarded. An interrupt only cancels its
-    /// statement, and the session waits for the outcome, because the entry may be in the log already.
+    /// The failure guarantees that nothing was committed, so work that may commit is not guarded. An
+    /// interrupt only cancels its statement, and the session waits for the outcome, because the entry may be
+    /// in the log already.
     pub async fn guard<T>(&self, work: impl Future<Output = T>) -> Result<T, Failure> {
         let mut work = pin!(work);
         poll_fn(|cx| {

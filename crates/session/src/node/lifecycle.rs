@@ -1,4 +1,4 @@
-//! The state of a node's life: it runs, it has been told to stop, or it has stopped or failed.
+//! The node lifecycle: running, draining, stopped or failed.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -7,16 +7,16 @@ use std::time::{Duration, SystemTime};
 use samyama_base::panics::{EndNode, Fatal};
 use tokio::sync::watch;
 
-/// The state that `Node::wait` waits for, and that the HTTP pages and the sessions ask for.
+/// The lifecycle state, observed by `Node::wait`, HTTP handlers and sessions.
 pub struct Lifecycle {
-    /// The wall-clock time, for people to read. No duration is measured with it.
+    /// The wall-clock start time, for display only.
     pub started_at: SystemTime,
-    /// Whether the node has been told to stop.
+    /// Whether shutdown was requested.
     draining: AtomicBool,
-    /// Whether `ended` holds an error. It is kept apart so that it can be read without the lock.
+    /// Whether `ended` holds an error. Stored separately so that it can be read without the lock.
     has_failed: AtomicBool,
-    /// How the node ended; None while it runs. A thread that panics takes this lock, so nobody may hold it
-    /// while computing.
+    /// The exit status, or None while running. Panicking threads take this lock, so do no work while holding
+    /// it.
     ended: Mutex<Option<Result<(), Fatal>>>,
     /// A thread may wait here while the process forks, which `parking_lot` does not survive (`docs/dependencies.md`).
     changed: Condvar,
@@ -42,7 +42,6 @@ impl Lifecycle {
         self.ended.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes that the node has been told to stop.
     pub fn begin_to_drain(&self) {
         self.draining.store(true, Ordering::Release);
     }
@@ -51,7 +50,7 @@ impl Lifecycle {
         self.draining.load(Ordering::Acquire)
     }
 
-    /// Notes how the node ended, and wakes everybody who waits for that. Only the first call has an effect.
+    /// Records the exit status and wakes all waiters. Only the first call has an effect.
     pub fn end(&self, how: Result<(), Fatal>) {
         let mut ended = self.lock();
         if ended.is_none() {
@@ -62,7 +61,7 @@ impl Lifecycle {
         self.changed.notify_all();
     }
 
-    /// Returns the function that ends the node after a panic that no code has contained.
+    /// Returns the callback that stops the node after an uncaught panic.
     pub fn end_node(self: &Arc<Self>) -> EndNode {
         let lifecycle = Arc::clone(self);
         Arc::new(move |why| lifecycle.end(Err(why)))
@@ -70,7 +69,7 @@ impl Lifecycle {
 
     /// Returns why the node has failed and must be stopped, or None if it has not failed.
     pub fn failure(&self) -> Option<Fatal> {
-        // Every statement asks this, so the usual answer takes no lock.
+        // Called for every statement, so the common case is lock-free.
         if !self.has_failed.load(Ordering::Acquire) {
             return None;
         }
@@ -91,13 +90,13 @@ impl Lifecycle {
         }
     }
 
-    /// Ends every call of [`Lifecycle::unless_stopped`], and waits until they have returned.
+    /// Cancels every call of [`Lifecycle::unless_stopped`], and waits until they have returned.
     pub async fn stop_blocked_threads(&self) {
         self.runtime_ends.send_replace(true);
         self.runtime_ends.closed().await;
     }
 
-    /// Waits until the node ends, for at most `timeout`. Returns None if it still runs.
+    /// Waits up to `timeout` for the node to stop. Returns None if it is still running.
     pub fn wait(&self, timeout: Duration) -> Option<Result<(), Fatal>> {
         let waited = self.changed.wait_timeout_while(self.lock(), timeout, |ended| ended.is_none());
         let (ended, _) = waited.unwrap_or_else(PoisonError::into_inner);

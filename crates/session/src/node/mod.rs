@@ -1,4 +1,4 @@
-//! What all databases of one node share: its settings, its sessions, its threads and its limits.
+//! Node-wide state shared by all databases: settings, sessions, threads and limits.
 
 pub mod databases;
 pub(crate) mod interrupt;
@@ -45,13 +45,12 @@ use crate::shares::Shares;
 use crate::shares::connections::ConnectionMetrics;
 use crate::sources::Sources;
 
-/// A row of a procedure, with its values by the names of their columns.
+/// A procedure result row, as (column, value) pairs.
 pub type Row = Vec<(&'static str, Value)>;
 
-/// A node as its databases and sessions see it.
+/// The node state available to databases and sessions.
 pub struct NodeContext {
     pub settings: Settings,
-    /// Whether the node runs, is being stopped, or has failed.
     pub lifecycle: Arc<Lifecycle>,
     /// The sessions of this node and what they run.
     pub registry: Arc<SessionRegistry>,
@@ -63,19 +62,18 @@ pub struct NodeContext {
     pub slow: SlowStatements,
     /// The threads that compile queries.
     pub planner: Planner,
-    /// Knows who the clients are.
     pub security: Security,
     /// Divides the resources among users and databases.
     pub shares: Arc<Shares>,
     /// Keeps the memory of the process below its limit.
     pub memory: Arc<MemoryManager>,
-    /// Lets administration commands run one after the other, because any two of them conflict.
+    /// Serializes administration commands, because any two conflict.
     pub(crate) command_lock: Arc<tokio::sync::Mutex<()>>,
-    /// Whether the node is being stopped. Its own clients cannot begin anything new then.
+    /// Whether the node is stopping, in which case local clients cannot start new work.
     stopping: AtomicBool,
-    /// The logs of the databases, and the connections to other members. None if nothing is kept on disk.
+    /// The database logs and peer connections. None for an in-memory node.
     raft: Option<RaftProcess>,
-    /// The replicas of all databases but `system`. None if nothing is kept on disk.
+    /// The replicas of all databases except `system`. None for an in-memory node.
     replicas: OnceLock<Replicas<Tokio>>,
     databases: OpenDatabases,
     /// The declarations of all procedures, encoded for the front end.
@@ -87,20 +85,20 @@ pub struct NodeContext {
 #[derive(Clone, Debug)]
 pub struct Settings {
     pub node: MemberId,
-    /// The consistency level of reads whose client names none.
+    /// The default read consistency level.
     pub level: ReadLevel,
-    /// The longest time that a read waits until this node has applied the log far enough.
+    /// The maximum time that a read waits for this node to catch up.
     pub read_timeout: Duration,
-    /// The longest time that a transaction may take; a client can only lower it. None if there is no limit.
+    /// The transaction timeout, if any. Clients can only lower it.
     pub query_timeout: Option<Duration>,
     pub query_memory_bytes_max: usize,
     /// The address at which clients reach this node.
     pub own_address: OwnAddress,
     /// Every setting with its value as a string, for SHOW SETTINGS.
     pub listed: Vec<(String, String)>,
-    /// The edition of Neo4j that `dbms.components()` names.
+    /// The edition of Neo4j that `dbms.components()` reports.
     pub edition: String,
-    /// None if nothing is kept on disk.
+    /// None for an in-memory node.
     pub data_directory: Option<Arc<Directory>>,
 }
 
@@ -156,12 +154,12 @@ impl NodeContext {
         }))
     }
 
-    /// Returns the database `system`, whose members are those of the cluster.
+    /// Returns the `system` database, whose membership defines the cluster.
     pub fn system(&self) -> &Arc<Database> {
         &self.databases.system
     }
 
-    /// Returns the users, privileges, databases and aliases, as far as this node has applied `system`.
+    /// Returns the locally applied catalog of users, privileges, databases and aliases.
     pub fn catalog(&self) -> Guard<Arc<SystemCatalog>> {
         self.databases.catalog.load()
     }
@@ -176,19 +174,19 @@ impl NodeContext {
         &self.databases.catalog
     }
 
-    /// Returns what a name stands for, in upper or lower case.
+    /// Looks up a name or alias, ignoring case.
     pub fn database(&self, name: &str) -> DatabaseLookup {
         self.databases.find(name, self.settings.node, self.replicas())
     }
 
-    /// Begins to open, move and delete the replicas of this node.
+    /// Starts managing this node's replicas.
     pub fn keep_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) {
         if let Some(replicas) = self.raft.as_ref().and_then(|raft| raft.keep_replicas(host)) {
             self.replicas.get_or_init(|| replicas);
         }
     }
 
-    /// Returns None if nothing is kept on disk.
+    /// Returns None for an in-memory node.
     pub fn replicas(&self) -> Option<&Replicas<Tokio>> {
         self.replicas.get()
     }
@@ -209,12 +207,12 @@ impl NodeContext {
         members
     }
 
-    /// Returns what the nodes have last reported about their replicas.
+    /// Returns the latest replica reports from all nodes.
     pub fn reports(&self) -> Arc<Reports> {
         self.replicas().map(Replicas::reports).unwrap_or_default()
     }
 
-    /// Returns why this node's copy of a database must not be used, if it is quarantined.
+    /// Returns why the local replica is quarantined, if it is.
     pub fn quarantined(&self, group: GroupId) -> Option<Arc<str>> {
         self.replicas()?.quarantined(group)
     }
@@ -254,7 +252,7 @@ impl NodeContext {
 
     /// Removes a database that is about to be closed.
     pub fn remove(&self, database: &Arc<Database>) {
-        // An archiver reports on `system` also before it has seen this database open.
+        // An archiver reports on `system` even before it has seen this database.
         if !database.is_composite() && self.system().archived.has_reported() {
             self.closed_histories.keep(database);
         }
@@ -287,22 +285,23 @@ impl NodeContext {
         }
     }
 
-    /// Returns whether a node with another disk answers in place of a member.
+    /// Returns whether a member was rejected because it came back with a different disk.
     pub fn is_refused(&self, member: MemberId) -> bool {
         self.raft.as_ref().is_some_and(|raft| raft.is_refused(member))
     }
 
-    /// Returns how long the syncs of the logs' files took. Returns None if nothing is kept on disk.
+    /// Returns the log fsync latencies, or None for an in-memory node.
     pub fn sync_times(&self) -> Option<&Histogram> {
         self.raft.as_ref().map(RaftProcess::sync_times)
     }
 
-    /// Returns how many of these syncs there were in the last five minutes, by the bounds of [`BOUNDS_US`].
+    /// Returns the fsync counts for the last five minutes, bucketed by [`BOUNDS_US`].
     pub fn recent_sync_times(&self) -> [u64; BOUNDS_US.len() + 1] {
         self.raft.as_ref().map_or([0; _], RaftProcess::recent_sync_times)
     }
 
-    /// Renews the lease on `system`, ends the sessions of users who are gone, and maintains the audit log, until the runtime ends.
+    /// Renews the lease on `system`, ends the sessions of removed users, and maintains the audit log, until
+    /// the runtime ends.
     pub async fn maintain_security(self: Arc<Self>) {
         let Security { authority, audit, .. } = &self.security;
         tokio::join!(
@@ -319,7 +318,6 @@ impl NodeContext {
         self.raft.iter().for_each(RaftProcess::announce_crash);
     }
 
-    /// Notes that the node is being stopped.
     pub fn begin_to_stop(&self) {
         self.stopping.store(true, Ordering::Release);
     }

@@ -1,4 +1,4 @@
-//! The histories that this node offers to `samyama archive`.
+//! The histories that this node exposes to `samyama archive`.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,14 +13,14 @@ use crate::database::Database;
 /// How long the history of a stopped or dropped database is kept for an archiver.
 const CLOSED_KEPT: Duration = Duration::from_secs(60);
 
-/// The history of a database, as an archiver gets it.
+/// A database history available for archiving.
 #[derive(Clone)]
 pub struct Offer {
     /// `NAME/GROUP`.
     pub name: Arc<str>,
     pub group: GroupId,
     pub history: Arc<Mutex<History>>,
-    /// The history has every write that was acknowledged before this time. Only a leader knows one.
+    /// The history has every write that was acknowledged before this time. Only a leader can provide it.
     pub complete_us: Option<u64>,
 }
 
@@ -47,7 +47,7 @@ impl ClosedHistories {
         closed.push((Offer::of(database), Instant::now()));
     }
 
-    /// Returns those that have not expired, and drops the others.
+    /// Evicts expired histories and returns the rest.
     pub fn offers(&self) -> Vec<Offer> {
         let mut closed = self.0.lock();
         closed.retain(|(_, since)| since.elapsed() < CLOSED_KEPT);

@@ -1,8 +1,9 @@
-//! Ends transactions that fill the memory with old views of a graph.
+//! Terminates transactions whose old views pin too much memory.
 //!
-//! An open transaction keeps the pages that later writes have replaced. So a tenant who rewrites a small graph, and opens a
-//! transaction after each round, needs memory without a bound, although no statement holds any. Nothing is done while memory is
-//! plentiful, and a single old view of a database is allowed until the node is nearly full.
+//! An open transaction pins the pages that later writes replace. A tenant that repeatedly rewrites a small
+//! graph and opens a transaction each time can therefore use unbounded memory that no statement is charged
+//! for. Nothing is terminated while memory is plentiful, and a single old view per database is allowed until
+//! the node is nearly full.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,15 +13,17 @@ use super::NodeContext;
 use super::sessions::ViewHolder;
 
 const INTERVAL: Duration = Duration::from_millis(100);
-/// Transactions are followed while less than this part of the limit is left before graphs may not grow.
+/// Transactions are tracked when the growth headroom is below this percentage of the limit.
 const FOLLOWED_BELOW_PERCENT: u64 = 40;
-/// They are ended while less than this part is left, if the old views of their database may take at least `KEPT_PERCENT_MIN`.
+/// Below this headroom they are terminated, if their database's old views may pin at least
+/// `KEPT_PERCENT_MIN`.
 const ENDED_BELOW_PERCENT: u64 = 10;
 const KEPT_PERCENT_MIN: u64 = 5;
-/// Below this part, that also holds for a single view. Otherwise a reader could get the overwrites of its database refused.
+/// Below this headroom even a single view is terminated. Otherwise a reader could cause overwrites to be
+/// rejected.
 const SINGLE_ENDED_BELOW_PERCENT: u64 = 5;
 
-/// For each transaction by its number, what the writes of its database had allocated when it was first seen.
+/// The database's cumulative allocation when each transaction was first seen, by transaction number.
 type FirstSeen = HashMap<u64, u64>;
 
 /// Watches the transactions of all users but administrators, until the node stops.

@@ -1,10 +1,10 @@
-//! Decides which address of this node a client is given.
+//! Chooses the address that this node advertises to a client.
 
 use std::net::IpAddr;
 
 use samyama_config::Config;
 
-/// What the configuration says about the address at which clients reach this node.
+/// The configuration of this node's client-facing address.
 #[derive(Clone, Debug)]
 pub struct OwnAddress {
     /// `advertise.bolt`, which may be empty.
@@ -19,12 +19,11 @@ impl OwnAddress {
     }
 
     /// Returns the address of this node for one client. `recorded` is the address in the membership, and
-    /// `client` the one by which the client says that it came.
+    /// `client` the one that the client reports connecting to.
     ///
-    /// An address that the operator has set is used as it is. Without one, `recorded` is only the address on
-    /// which the node listens. For a node that is alone, the client's address is better: it also works behind
-    /// a tunnel or a mapped port. In a cluster, the address may lead to any member, for example if it belongs
-    /// to a load balancer. It is therefore used only if nobody can connect to `recorded`.
+    /// An explicitly configured address always wins. Otherwise `recorded` is just the listen address. A
+    /// standalone node prefers the client's address, which also works through tunnels and port mappings. In a
+    /// cluster that address may be a load balancer, so it is only used if `recorded` is not routable.
     pub(crate) fn for_client<'a>(
         &'a self,
         recorded: &'a str,
@@ -41,8 +40,8 @@ impl OwnAddress {
     }
 }
 
-/// Returns false for an empty text, and for addresses such as `0.0.0.0:7687`. A node can listen there, but no
-/// client can connect to it from another machine.
+/// Returns false for an empty string and for wildcard addresses such as `0.0.0.0:7687`, which remote clients
+/// cannot connect to.
 pub(crate) fn can_be_dialled(address: &str) -> bool {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let ip = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();

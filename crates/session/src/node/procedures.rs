@@ -94,7 +94,7 @@ impl ProcedureRegistry {
     /// Replaces all procedures that are not built in.
     ///
     /// # Errors
-    /// Two procedures have the same name. The registry is unchanged then.
+    /// Two procedures have the same name. The registry is left unchanged.
     pub fn define(&self, procedures: Vec<Arc<dyn SessionProcedure>>) -> Result<(), String> {
         *self.defined.write() = by_name(procedures, &self.built_in)?;
         Ok(())

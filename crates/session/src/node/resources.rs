@@ -1,4 +1,4 @@
-//! Puts together the resources with which the statements of one session run on one database.
+//! Assembles the execution resources for one session on one database.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,21 +19,21 @@ use crate::security::may_access;
 use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
 
-/// How often a thread that waits for a plan checks whether its statement has to end.
+/// How often to check for cancellation while waiting for a plan.
 const COMPILE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// What procedures can find out about the session that calls them.
+/// The session state visible to procedures.
 pub struct SessionState {
     pub node_context: Arc<NodeContext>,
     pub database: Arc<Database>,
     pub transaction: OwnTransaction,
-    /// None for the commands that the node gives by itself.
+    /// None for internal commands.
     pub memory: Option<Arc<TenantMemory>>,
-    /// None if no client has sent the statement.
+    /// None for internal statements.
     pub client: Option<SessionClient>,
 }
 
-/// What a procedure needs to ask another member on behalf of the client.
+/// What a procedure needs to call another member on behalf of the client.
 #[derive(Clone)]
 pub struct SessionClient {
     pub forwarder: Arc<Forwarder>,
@@ -53,7 +53,7 @@ impl SessionState {
         }
     }
 
-    /// Compiles a text on the planner's threads, and holds this thread until it is done.
+    /// Compiles a query on the planner threads, blocking until it is done.
     fn compile_now(
         &self,
         procedure: &str,
@@ -101,8 +101,8 @@ impl QueryCompiler for SessionState {
             let why = format!("its query has {} bytes; {QUERY_BYTES_MAX} are allowed", text.len());
             return Err(ExecError::call_failed("procedure", procedure, &why));
         }
-        // As for any other text, the plan is made for the published graph. The graph of the statement may lack what
-        // its user may not see, and a plan must not depend on who asks.
+        // Plan against the published graph, as usual. The statement's graph may be filtered by privileges,
+        // and plans must not depend on the user.
         let Database { replica, plans, .. } = &*self.database;
         let prepared =
             match replica.with_published(|published| plans.remembered(text, parameters, &published.view)) {

@@ -1,9 +1,8 @@
 //! The sessions of this node and what they are doing, for SHOW TRANSACTIONS, TERMINATE TRANSACTIONS and
 //! dbms.listConnections.
 //!
-//! Each session holds a [`SessionRegistration`] and notes there what it runs, under a lock of its own, so that sessions
-//! do not wait for each other. The registry knows only this node. A statement that was forwarded to the leader
-//! is listed on this node, and on the leader as a statement of the forwarding node.
+//! Each session records its activity in a [`SessionRegistration`] with its own lock, so sessions do not
+//! contend. The registry is local to this node. A forwarded statement is listed both here and on the leader.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
@@ -36,19 +35,19 @@ pub struct SessionRegistry {
     open: Mutex<BTreeMap<u64, Arc<SessionActivity>>>,
 }
 
-/// One session and what it does.
+/// A session's current activity.
 struct SessionActivity {
     connection: u64,
-    /// A random number, which tells this session from those of all members. [`SessionRegistration::abort`] changes it.
+    /// A random id that is unique across the cluster. [`SessionRegistration::abort`] changes it.
     id: Arc<AtomicI64>,
     info: Arc<ConnectionInfo>,
     connected_ns: i128,
     principal: Mutex<Principal>,
-    /// None for a session without a socket.
+    /// None for an in-process session.
     socket: Option<Arc<ClientConnection>>,
-    /// Ends what the session does, from another task.
+    /// Interrupts the session from another task.
     interrupt: Arc<Interrupt>,
-    /// What the session runs or has open now.
+    /// The current statement or transaction.
     current: Arc<Mutex<Option<Current>>>,
     /// Ids that the registry has reserved for the next transactions of this session.
     numbers: Mutex<Range<u64>>,
@@ -56,15 +55,13 @@ struct SessionActivity {
     blocked_by: Arc<AtomicU64>,
 }
 
-/// The number of ids that a session reserves at a time. If each transaction took its id from one shared
-/// counter, the cores would wait for each other.
+/// The number of ids that a session reserves at a time, to avoid contention on a shared counter.
 const NUMBERS_TAKEN: u64 = 64;
 
-/// A transaction that is open, or a statement that is a transaction of its own.
+/// An open explicit transaction or auto-commit statement.
 struct Current {
     /// The number in its transaction id.
     number: u64,
-    /// The name of its database.
     database: Arc<str>,
     /// The text of its last statement.
     query: Arc<str>,
@@ -76,7 +73,7 @@ struct Current {
     metadata: Arc<Map>,
     parent_session: Option<i64>,
     is_explicit: bool,
-    /// Whether an operator has ended it.
+    /// Whether an operator terminated it.
     is_terminated: bool,
     /// What its commands have changed, for the audit log.
     changes: Vec<AuditedChange>,
@@ -89,7 +86,7 @@ pub(crate) struct ViewHolder {
     pub(crate) number: u64,
     pub(crate) database: Arc<str>,
     pub(crate) principal: Principal,
-    /// The greatest number of its views.
+    /// An upper bound on the number of its views.
     pub(crate) views: u64,
     session: Arc<SessionActivity>,
 }
@@ -101,7 +98,7 @@ impl ViewHolder {
 }
 
 impl SessionActivity {
-    /// Ends the transaction of the session if it is the one that is meant, and returns whether it was.
+    /// Terminates the session's transaction if it matches, and returns whether it did.
     fn terminate_if(&self, is_meant: impl FnOnce(&Current) -> bool) -> bool {
         let mut current = self.current.lock();
         let Some(current) = current.as_mut().filter(|current| is_meant(current)) else { return false };
@@ -111,7 +108,7 @@ impl SessionActivity {
     }
 }
 
-/// A session's place in the registry. Dropping it removes the session.
+/// A session's entry in the registry. Dropping it removes the session.
 pub struct SessionRegistration {
     registry: Arc<SessionRegistry>,
     doing: Arc<SessionActivity>,
@@ -123,7 +120,7 @@ impl Drop for SessionRegistration {
     }
 }
 
-/// The open transaction of a session, for procedures that ask about it.
+/// A session's open transaction, as exposed to procedures.
 #[derive(Clone, Default)]
 pub struct OwnTransaction {
     session_id: Arc<AtomicI64>,
@@ -131,14 +128,14 @@ pub struct OwnTransaction {
 }
 
 impl OwnTransaction {
-    /// Returns the id of the client's session. The parts of a composite query have sessions of their own, but return that of
-    /// their statement.
+    /// Returns the client's session id. Parts of a composite query run in separate sessions but report their
+    /// parent's id.
     pub fn client_session(&self) -> i64 {
         let parent = self.current.lock().as_ref().and_then(|current| current.parent_session);
         parent.unwrap_or_else(|| self.session_id.load(Ordering::Relaxed))
     }
 
-    /// Notes what the running command changes. The command may run more than once.
+    /// Records what the running command changes. The command may run more than once.
     pub fn note_change(&self, fields: serde_json::Value, is_permanent: bool) {
         if let Some(current) = self.current.lock().as_mut() {
             let change = AuditedChange {
@@ -156,8 +153,8 @@ impl OwnTransaction {
         self.current.lock().as_mut().map(|current| std::mem::take(&mut current.changes)).unwrap_or_default()
     }
 
-    /// Returns `end` as it was at the first call of this transaction. `seen` is the transaction number of its graph. An auto-commit
-    /// statement that runs again on another graph begins anew.
+    /// Returns `end` as it was at the first call of this transaction. `seen` is the transaction number of its
+    /// graph. An auto-commit statement that runs again on another graph starts over.
     pub fn fix_history_end(&self, seen: u64, end: u64) -> u64 {
         let mut current = self.current.lock();
         let Some(Current { history_end, is_explicit, .. }) = current.as_mut() else { return end };
@@ -184,7 +181,7 @@ impl OwnTransaction {
 }
 
 /// # Errors
-/// The metadata of a transaction are too large.
+/// The transaction metadata is too large.
 pub fn check_metadata(metadata: &Map) -> Result<(), Failure> {
     match map_bytes(metadata) {
         0..=METADATA_BYTES_MAX => Ok(()),
@@ -195,7 +192,7 @@ pub fn check_metadata(metadata: &Map) -> Result<(), Failure> {
 }
 
 impl SessionRegistration {
-    /// Returns None for a session without a socket.
+    /// Returns None for an in-process session.
     pub fn connection(&self) -> Option<&ClientConnection> {
         self.doing.socket.as_deref()
     }
@@ -209,19 +206,17 @@ impl SessionRegistration {
         TransactionListing { number, blocked_by: Some(Arc::clone(&self.doing.blocked_by)) }
     }
 
-    /// Notes who has logged on.
     pub fn note_user(&self, principal: &Principal) {
         *self.doing.principal.lock() = principal.clone();
     }
 
-    /// Notes that an explicit transaction begins.
     pub fn begin(&self, database: &Arc<str>, options: &TransactionOptions) {
         let current =
             self.registry.current(&self.doing, database, Arc::from(""), Some(&options.metadata), true);
         *self.doing.current.lock() = Some(Current { parent_session: options.parent_session, ..current });
     }
 
-    /// Notes that a statement begins, in the open transaction or as a transaction of its own.
+    /// Records the start of a statement, either auto-commit or in the open transaction.
     pub fn run(
         &self,
         database: &Arc<str>,
@@ -245,24 +240,23 @@ impl SessionRegistration {
         }
     }
 
-    /// Returns true if an operator has ended what runs or is open.
+    /// Returns whether an operator terminated the current transaction.
     pub fn is_terminated(&self) -> bool {
         self.doing.current.lock().as_ref().is_some_and(|current| current.is_terminated)
     }
 
-    /// Notes the end of a statement that was a transaction of its own. With `transaction`, notes the end of
-    /// any transaction.
+    /// Records the end of an auto-commit statement or, with `transaction`, of any transaction.
     pub fn end(&self, transaction: bool) {
         let mut current = self.doing.current.lock();
         if let Some(ended) = current.take_if(|current| transaction || !current.is_explicit)
             && ended.is_terminated
         {
-            // The operator's request came too late. It must not end what runs next on this connection.
+            // The termination came too late and must not affect the next statement.
             self.doing.interrupt.clear();
         }
     }
 
-    /// Notes that whatever ran or was open has been given up. The session gets a new id, because the parts of a composite
+    /// Records that the current work was aborted. The session gets a new id, because the parts of a composite
     /// query may still run under the old one, and their Python workers are about to be killed.
     pub fn abort(&self) {
         self.end(true);
@@ -347,21 +341,21 @@ impl SessionRegistry {
         self.open.lock().values().cloned().collect()
     }
 
-    /// Ends the transactions and connections of users who are dropped, suspended or renamed, until the runtime ends. This only
-    /// frees what they hold: their statements and commits are refused without it.
+    /// Terminates the transactions and connections of dropped, suspended or renamed users. This only frees
+    /// resources: their statements and commits are rejected regardless.
     pub async fn follow_users(&self, catalog: &SharedCatalog) {
         let (mut changes, mut before) = (catalog.changes(), Arc::clone(&catalog.load()));
         while changes.changed().await.is_ok() {
             let now = Arc::clone(&catalog.load());
             for session in self.sessions() {
                 let Principal::User(user) = session.principal.lock().clone() else { continue };
-                // A member that forwards may know a user before this node does.
+                // A forwarding member may learn of a user before this node does.
                 if user.is_current(&catalog.load())
                     || session.info.forwarded_by.is_some() && !user.is_current(&before)
                 {
                     continue;
                 }
-                // The session may be the one that has renamed its user, and is still sending the answer.
+                // The session may have renamed its own user and still be sending the response.
                 if !user.is_renamed(&catalog.load()) {
                     session.interrupt.raise();
                 }
@@ -371,7 +365,7 @@ impl SessionRegistry {
         }
     }
 
-    /// Returns the transactions that run or are open, and have not been terminated.
+    /// Returns the active transactions that have not been terminated.
     pub(crate) fn view_holders(&self) -> Vec<ViewHolder> {
         let holder = |session: Arc<SessionActivity>| {
             let (number, database, views) = (session.current.lock().as_ref())
@@ -383,8 +377,8 @@ impl SessionRegistry {
         self.sessions().into_iter().filter_map(holder).collect()
     }
 
-    /// Returns the number of this node's clients that wait for something or have a transaction open. Clients
-    /// of other members do not count, because they can go on elsewhere.
+    /// Returns the number of local clients with a request or transaction in progress. Forwarded clients are
+    /// excluded because they can fail over.
     pub fn busy_clients(&self) -> usize {
         let is_busy = |doing: &Arc<SessionActivity>| {
             doing.info.forwarded_by.is_none() && doing.current.lock().is_some()
@@ -392,7 +386,7 @@ impl SessionRegistry {
         self.sessions().iter().filter(|doing| is_busy(doing)).count()
     }
 
-    /// Returns a row for each transaction that runs or is open, oldest first. No `ids` stand for all.
+    /// Returns a row per active transaction, oldest first. Empty `ids` selects all.
     pub fn transactions(&self, ids: &[Value]) -> Vec<Row> {
         let now = now_ns();
         let row = |doing: &Arc<SessionActivity>| {
@@ -465,7 +459,7 @@ impl SessionRegistry {
         self.sessions().iter().map(row).collect()
     }
 
-    /// Ends these transactions. Returns a row for each id, which says what happened. One that is not permitted is not found.
+    /// Terminates transactions and returns a status row per id. Unauthorized ids are reported as not found.
     pub fn terminate(&self, ids: &[Value], is_permitted: impl Fn(&str) -> bool) -> Vec<Row> {
         let with_id = |session: Arc<SessionActivity>| {
             let id = session.current.lock().as_ref()?.id();
@@ -489,7 +483,7 @@ impl SessionRegistry {
     }
 }
 
-/// Closes the connection of a session after [`CLOSE_GRACE`], unless another user has logged on there meanwhile.
+/// Closes the connection of a session after [`CLOSE_GRACE`], unless another user has since logged in on it.
 async fn close_later(session: Weak<SessionActivity>, gone: Principal) {
     tokio::time::sleep(CLOSE_GRACE).await;
     if let Some(session) = session.upgrade().filter(|session| *session.principal.lock() == gone) {

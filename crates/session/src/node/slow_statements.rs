@@ -1,4 +1,4 @@
-//! The newest slow statements of a node, for people who ask what made it slow. The log has the older ones.
+//! A node's most recent slow statements, for diagnostics. Older ones are in the log.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,15 +15,15 @@ pub struct SlowStatement {
     /// When it ended, in milliseconds since the epoch.
     pub at_ms: i64,
     pub elapsed_ms: i64,
-    /// The part of this time until the first row could be made: mostly the plan.
+    /// The time before execution could start, mostly planning.
     pub plan_ms: i64,
     pub rows: i64,
     /// None if it failed before its database was known.
     pub database: Option<Arc<str>>,
-    /// Tells its database from a later one with the same name.
+    /// Distinguishes its database from a later one with the same name.
     pub database_uuid: Option<Arc<str>>,
     pub user: String,
-    /// The beginning of its text.
+    /// The truncated query.
     pub query: String,
     /// The code of its failure.
     pub error: Option<String>,

@@ -99,7 +99,7 @@ fn query(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn Pro
     if from.next_number() <= history.feed_base() {
         return Err(scan_failure(&history));
     }
-    // A member that does not have that transaction yet is behind, and has nothing to report.
+    // A member that has not applied that transaction yet has nothing to report.
     if history.position(from.number).is_some_and(|position| !from.fits(position)) {
         return Err(invalid_identifier("refers to a transaction that this database does not have"));
     }
@@ -136,7 +136,7 @@ struct Feed {
     /// Where the next change of that transaction begins, and its number there.
     offset: usize,
     seq: u32,
-    /// How many changes of that transaction the client has had before this call.
+    /// The number of that transaction's changes consumed before this call.
     seen: u32,
 }
 

@@ -1,4 +1,4 @@
-//! The procedures that list the transactions of a database, and the one with which CREATE DATABASE copies a past graph.
+//! Procedures that list a database's transactions and let CREATE DATABASE copy a historical graph.
 
 use std::io;
 use std::sync::Arc;
@@ -70,8 +70,9 @@ pub(super) fn demand_whole_history(context: &dyn ProcedureContext) -> Result<(),
     Err(ExecError::forbidden(format!("Permission denied: {name} requires read access to the whole graph.")))
 }
 
-/// Returns the last transaction that the caller sees. The graph of a transaction that may write is ahead of the committed one, and
-/// moves. It gets the same answer for all its calls, or a client that goes on from `db.cdc.current()` would miss changes.
+/// Returns the last transaction visible to the caller. A write transaction's graph is ahead of the committed
+/// one and advances, so the value is fixed at the first call. Otherwise a client resuming from
+/// `db.cdc.current()` would miss changes.
 pub(super) fn last_number(session: &SessionState, context: &dyn ProcedureContext) -> Result<u64, ExecError> {
     let SessionState { database, transaction, .. } = session;
     if *database.name == *SYSTEM || database.is_composite() {

@@ -1,6 +1,6 @@
-//! The procedures that read the memory of this node: its sessions, its databases, their histories, its users and its state.
+//! Procedures that read node state: sessions, databases, histories, users and status.
 //!
-//! They are written in Rust, so that an operator gets an answer while all threads for long statements are busy.
+//! They are native so that they respond even when all long-statement threads are busy.
 
 mod feed;
 mod history;
@@ -21,7 +21,7 @@ use crate::node::Row;
 use crate::node::procedures::{SessionProcedure, Sessionless};
 use crate::node::resources::SessionState;
 
-/// The version of Neo4j that this server names, by which tools choose the Cypher that they send.
+/// The Neo4j version that this server reports. Tools use it to choose their Cypher syntax.
 pub const NEO4J_VERSION: &str = "5.26.0";
 
 /// Returns all procedures that are written in Rust.
@@ -34,7 +34,7 @@ pub fn native() -> Vec<Arc<dyn SessionProcedure>> {
     own.chain(library.map(|native| Arc::new(Sessionless(native.to_procedure())) as _)).collect()
 }
 
-/// Returns whether the caller may end the transactions of a user on this database.
+/// Returns whether the caller may terminate the transactions of a user on this database.
 ///
 /// # Errors
 /// The caller has been dropped or suspended.

@@ -1,5 +1,5 @@
-//! Procedures that describe the node that answers, from its own memory: for the cluster page of the console, which asks
-//! every member. Read at the level `stale`, they are answered even if no majority of the members is left.
+//! Procedures that report local node state for the console's cluster page, which queries every member. At the
+//! `stale` level they work without a quorum.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

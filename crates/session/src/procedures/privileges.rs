@@ -1,5 +1,5 @@
-//! Checks the privileges whose objects are known only while a statement runs, such as the database and the user of each
-//! listed transaction. The database of the caller's own session plays no part in this.
+//! Checks the privileges whose objects are known only while a statement runs, such as the database and the
+//! user of each listed transaction. The database of the caller's own session is irrelevant.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub(super) struct CallerPrivileges {
 impl CallerPrivileges {
     pub fn of(session: &SessionState, context: &dyn ProcedureContext) -> Result<Self, ExecError> {
         let catalog = Arc::clone(&session.node_context.catalog());
-        // The name of the caller may stand for another user by now.
+        // The caller's name may now belong to a different user.
         context.caller().security.check_current()?;
         Ok(Self { catalog, caller: context.caller().security.clone(), by_database: BTreeMap::new() })
     }
@@ -40,8 +40,8 @@ impl CallerPrivileges {
         })
     }
 
-    /// Returns whether the caller may do something to the user or setting `name`. What belongs to no known database needs
-    /// the privilege on all of them.
+    /// Returns whether the caller may act on the user or setting `name`. If the database is unknown, the
+    /// privilege is required on all databases.
     pub fn allow(&mut self, action: Action, database: Option<&str>, name: &str) -> bool {
         let (requirement, catalog) = (Requirement { action, name: name.into() }, Arc::clone(&self.catalog));
         let mut is_allowed = |database: &str| self.on(database).demand(&requirement).is_ok();

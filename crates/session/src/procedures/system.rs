@@ -74,7 +74,7 @@ fn system_nodes(
     rows(catalog::nodes(&graph.unrestricted(), label).map(row).collect())
 }
 
-/// Notes a change for the audit log, which gets it when the transaction commits.
+/// Records a change to be audited when the transaction commits.
 fn note_change(arguments: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
     let [Value::String(json), Value::Boolean(is_permanent)] = arguments else {
         return Err(ExecError::internal("a change has no description"));
@@ -98,7 +98,7 @@ fn has_manager(_: &[Value], _: &Arc<SessionState>, context: &mut dyn ProcedureCo
     rows(vec![vec![catalog.allows_anybody(&[Action::CreateUser, Action::AssignRole]).into()]])
 }
 
-/// Returns no row if nobody has to log on.
+/// Returns no row if authentication is disabled.
 fn current_user(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
     let (catalog, security) = (session.node_context.catalog(), context.caller().security);
     let Some(name) = &security.user else { return rows(Vec::new()) };
@@ -175,12 +175,13 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
     rows(found)
 }
 
-/// Returns the members and the leader of a database. There are no reports if nothing is kept on disk.
+/// Returns the members and the leader of a database. There are no reports on an in-memory node.
 fn located(node_context: &NodeContext, record: &DatabaseRecord, reports: Option<&Reports>) -> RaftStatus {
     let cluster = node_context.system().raft.status();
     let leader = reports.map_or(Some(cluster.id), |reports| Some(reports.leader(record.group)?.0));
     match node_context.database(&record.wanted.name) {
-        // The leader knows how far the others lag behind. Without a leader, a copy knows more than the wanted placement.
+        // The leader knows the followers' lag. Without a leader, a replica is more informative than the
+        // desired placement.
         DatabaseLookup::Open(database) if leader.is_none_or(|leader| leader == cluster.id) => {
             RaftStatus { leader, ..database.raft.status() }
         }

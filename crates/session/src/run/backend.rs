@@ -1,4 +1,4 @@
-//! Makes a session for each connection.
+//! Creates a session for each connection.
 
 use std::sync::Arc;
 
@@ -21,17 +21,17 @@ pub struct SessionFactory {
 }
 
 impl SessionFactory {
-    /// Makes a session for the program in which the database is embedded. It may do everything.
+    /// Creates an unrestricted session for the embedding application.
     pub fn connect_program(&self, info: ConnectionInfo) -> ClientSession {
         self.session(Arc::new(info), Principal::Program, None)
     }
 
-    /// Makes a session for a client that has logged on in another one.
+    /// Creates a session for a client that authenticated in another session.
     pub fn connect_as(&self, info: Arc<ConnectionInfo>, principal: Principal) -> ClientSession {
         self.session(info, principal, None)
     }
 
-    /// Makes a session for a client with a socket, who has yet to log on.
+    /// Creates an unauthenticated session for a network client.
     pub fn connect(&self, info: ConnectionInfo, connection: Arc<ClientConnection>) -> ClientSession {
         self.session(Arc::new(info), Principal::Nobody, Some(connection))
     }

@@ -1,8 +1,7 @@
 //! Runs queries with `CALL { } IN TRANSACTIONS`. Such a query has three parts:
 //!
-//! 1. The clauses before the CALL run as a read, on a thread of the pool. Their rows are cut into batches.
-//! 2. The subquery runs once for each batch. Each run is a write in the writer and a transaction of its own.
-//!    The batches run one after the other.
+//! 1. The clauses before the CALL run as a read, on a thread of the pool. Their rows are split into batches.
+//! 2. The subquery runs once per batch, sequentially, each time as a separate write transaction.
 //! 3. The clauses after the CALL run as a read on all rows that the batches have returned.
 //!
 //! Parts 1 and 2 are a stage, and a query can have several. Clauses that write outside of such a CALL are a stage, too, and one
@@ -56,18 +55,16 @@ struct BatchesResult {
     bytes: usize,
     charge: Option<Charge>,
     counters: Counters,
-    /// The log index of the last committed batch. Before the first one, that of the view on which part 1
-    /// runs.
+    /// The log index of the last committed batch, initially the index of the view that part 1 reads.
     index: LogIndex,
     leader: Option<Leadership>,
-    /// Ends the part of the query that runs now.
+    /// Cancels the running part of the query.
     cancel: CancelFlag,
     /// Whether a batch has changed anything, so that the query must not run again.
     has_begun: bool,
     began_ns: i128,
 }
 
-/// How a batch ended.
 enum BatchOutcome {
     Committed(Box<WriteResult>, LogIndex, Leadership),
     Failed(Failure),
@@ -78,20 +75,20 @@ struct CommitRequest {
     reply: oneshot::Sender<InnerOutcome>,
 }
 
-/// Hands the queries of a procedure from its thread to its session.
+/// Passes a procedure's queries from its thread to its session.
 struct CommitRequests(mpsc::UnboundedSender<CommitRequest>);
 
 impl InnerTransactions for CommitRequests {
     fn commit(&self, query: CompiledText) -> Result<InnerOutcome, ExecError> {
         let (reply, outcome) = oneshot::channel();
-        // A session that gives the statement up drops the request, and reports its own reason to the client.
+        // A session that aborts the statement drops the request, and reports its own reason to the client.
         drop(self.0.send(CommitRequest { query, reply }));
         outcome.blocking_recv().map_err(|_| ExecError::cancelled())
     }
 }
 
-/// Changes a failure that follows committed batches. Its code must not be one after which drivers send the
-/// query again, because then these batches would run twice. Nor may it be `Terminated`, which says that nothing was done.
+/// Rewrites a failure that follows committed batches. It must not be retryable, or those batches would run
+/// twice, and must not be `Terminated`, which implies that nothing was committed.
 pub(super) fn after_committed_batches(mut failure: Failure) -> Failure {
     let is_retried = failure.is_transient() || failure.code == codes::NOT_A_LEADER;
     if is_retried || failure.is_terminated() {
@@ -160,7 +157,7 @@ impl ClientSession {
         let mut first_view = Some(view);
         for (at, stage) in plan.stages().iter().enumerate() {
             let rows = (at > 0).then(|| std::mem::take(&mut done.rows));
-            // These rows stay in memory while the stage makes its own.
+            // These rows stay in memory while the stage produces its own.
             let _charge = done.charge.take();
             (done.bytes, done.keeps_rows) =
                 (0, at + 1 < plan.stages().len() || plan.root().input.uses_batch_rows());
@@ -183,7 +180,7 @@ impl ClientSession {
         Ok(self.finish_batches(pending, done).await?)
     }
 
-    /// Cuts the rows of `outer` into batches, and runs `inner` for each.
+    /// Splits the rows of `outer` into batches, and runs `inner` for each.
     async fn run_stage(
         &self,
         pending: &Pending,
@@ -194,8 +191,8 @@ impl ClientSession {
     ) -> Result<(), AttemptError<Failure>> {
         let timeout = pending.admitted.settings.client_timeout;
         let size = batched.rows(&self.parameters(pending)).map_err(|error| of_execution(&error, timeout))?;
-        // The first part has no deadline, because it runs until the last batch is made. Instead, each wait for
-        // its next rows has the time of one transaction.
+        // The outer part runs until the last batch, so it has no deadline. Instead, the transaction timeout
+        // applies to each wait for its rows.
         let outer = Statement { deadline: None, ..outer };
         let opening = Stream::start(
             &self.client.node_context,
@@ -239,7 +236,7 @@ impl ClientSession {
         pending.admitted.prepared.bind(&pending.admitted.parameters)
     }
 
-    /// Makes the statement that runs one part of the query, with these rows as its input.
+    /// Builds the statement that runs one part of the query, with these rows as its input.
     fn part(
         &self,
         pending: &Pending,
@@ -248,10 +245,10 @@ impl ClientSession {
         cancel: &CancelFlag,
     ) -> Statement {
         let mut statement = self.statement(pending, now_ns());
-        // All parts share one flag, so that an interrupt ends the part that runs.
+        // All parts share one flag, so that an interrupt cancels whichever is running.
         *self.client.interrupt.cancel.lock() = cancel.clone();
         statement.cancel = cancel.clone();
-        // The time limit is that of one transaction. Each part gets all of it.
+        // Each part gets the full transaction timeout.
         statement.deadline = from_now(pending.admitted.settings.timeout);
         statement.program = Program::Plan(plan);
         if let Some(rows) = rows {
@@ -274,8 +271,7 @@ impl ClientSession {
         Statement { transaction_ns: done.began_ns, statement_ns: Some(done.began_ns), ..part }
     }
 
-    /// Runs one batch, which is one transaction. If `is_broken` is set, the batch is skipped: an earlier one
-    /// has failed, and the query says ON ERROR BREAK.
+    /// Runs one batch as a transaction. `is_broken` skips it after an earlier failure under ON ERROR BREAK.
     async fn run_batch(
         &self,
         pending: &Pending,
@@ -320,14 +316,14 @@ impl ClientSession {
         Ok(())
     }
 
-    /// Runs a statement as a transaction of its own, and adds its changes to `done`.
+    /// Runs a statement as a separate transaction, and adds its changes to `done`.
     async fn commit_batch(
         &self,
         pending: &Pending,
         statement: Arc<Statement>,
         done: &mut BatchesResult,
     ) -> Result<BatchOutcome, AttemptError<Failure>> {
-        // ON ERROR CONTINUE must not go on without the rights.
+        // ON ERROR CONTINUE must stop if the user loses privileges.
         statement.security.check_current().map_err(|error| of_execution(&error, false))?;
         self.client.wait_for_turn(&pending.admitted.settings.database).await?;
         let reply = pending.admitted.settings.database.writer.run(JobKind::Write { statement }).await;
@@ -353,7 +349,8 @@ impl ClientSession {
         Ok(outcome)
     }
 
-    /// Runs a plan that calls a procedure as a read on the pool, and commits the queries that the procedure hands in.
+    /// Runs a plan that calls a procedure as a read on the pool, and commits the queries that the procedure
+    /// submits.
     async fn run_committing_call(
         &self,
         pending: &Pending,
@@ -396,7 +393,7 @@ impl ClientSession {
                             InnerOutcome::RolledBack(failure.message)
                         }
                     };
-                    // If the procedure has ended meanwhile, its stream says why.
+                    // If the procedure has already stopped, its stream reports why.
                     drop(reply.send(outcome));
                 }
                 Either::Right(Next::Rows(batch, _room)) => {
@@ -407,7 +404,8 @@ impl ClientSession {
         }
     }
 
-    /// Returns how a batch has ended. Returns None if it has changed nothing, and this node may no longer have led when it ran.
+    /// Returns a batch's outcome, or None if it changed nothing and this node may have been deposed when it
+    /// ran.
     async fn outcome(&self, pending: &Pending, answer: Answer) -> Result<Option<BatchOutcome>, Failure> {
         let confirming = pending.admitted.settings.database.confirm(&answer);
         // An interrupt must not hide a batch that has committed.
@@ -530,7 +528,8 @@ fn status(started: bool, committed: bool, id: Option<&str>, error: Option<&str>)
     Map::from_pairs(pairs.map(|(key, value)| (Arc::from(key), value))).into()
 }
 
-/// Estimates the memory of the rows from `first` on, with the copy that a batch gets. A value that the row before has too is not counted again.
+/// Estimates the memory of the rows from `first` on, with the copy that a batch gets. A value shared with the
+/// previous row is not counted again.
 fn added_bytes(rows: &[Vec<Value>], first: usize) -> usize {
     let bytes = |(value, before): (&Value, Option<&Value>)| match (value, before) {
         (Value::List(own), Some(Value::List(other))) if Arc::ptr_eq(own, other) => size_of::<Value>(),

@@ -1,4 +1,4 @@
-//! What follows a command that changes users, privileges or databases: its announcement, and WAIT.
+//! Follow-up work for administration commands: announcing the change and WAIT.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::node::databases::waiting::Awaited;
 /// After this time a command runs without the command lock, whose holder may be waiting for an open transaction.
 const COMMAND_LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What has to be known from before a command ran.
+/// State captured before a command runs.
 pub(super) struct StartedCommand {
     awaited: Option<Awaited>,
     lock: Option<OwnedMutexGuard<()>>,
@@ -38,7 +38,8 @@ impl ClientSession {
         Ok(Box::new(StartedCommand { awaited, lock }))
     }
 
-    /// The member that has run a command announces it. In a transaction, the announcement and WAIT follow its commit.
+    /// The member that ran a command announces it. In a transaction, the announcement and WAIT follow its
+    /// commit.
     pub(super) async fn finish_command(
         &mut self,
         command: Box<StartedCommand>,
@@ -66,9 +67,9 @@ impl ClientSession {
         Ok(())
     }
 
-    /// Waits until this node has applied a change of users, privileges or databases that another member has made for
-    /// the client. Statements on other databases depend on it, and their bookmarks do not cover it. The change is
-    /// committed, so the client gets its answer even if this node cannot catch up in time.
+    /// Waits until a forwarded administration command is applied locally. Statements on other databases
+    /// depend on it, but their bookmarks do not cover it. The change is committed, so the client gets its
+    /// response even if this times out.
     pub(super) async fn follow_forwarded_command(&mut self) {
         if std::mem::take(&mut self.has_forwarded_command) {
             Box::pin(
@@ -79,7 +80,7 @@ impl ClientSession {
     }
 }
 
-/// Returns the warning that names the members on which a change may not hold yet, if there are any.
+/// Returns a warning listing any members that may not have applied a change yet.
 fn not_reached(members: &[MemberId]) -> Option<Box<Notification>> {
     let ids = members.iter().map(ToString::to_string).reduce(|all, id| format!("{all}, {id}"))?;
     let description = format!(

@@ -1,12 +1,12 @@
-//! Contains the panics of a session, so that they end the statement but not the connection.
+//! Catches session panics so that they fail the statement without closing the connection.
 //!
-//! A panic of a statement is contained where the statement runs (`crates/replica/src/engine/mod.rs`), and a panic of the writer in the
-//! writer (`crates/replica/src/writer/panicked.rs`). What is left is a session's own work: reading options, looking for the leader,
-//! forwarding, and turning rows into bytes. [`ContainedSession`] contains the panics of that work.
+//! Statement panics are caught in `crates/replica/src/engine/mod.rs` and writer panics in
+//! `crates/replica/src/writer/panicked.rs`. [`ContainedSession`] covers the session's own work: parsing
+//! options, locating the leader, forwarding and encoding rows.
 //!
-//! This is safe because a session does not share what it changes. Its results and its transaction are its
-//! own, and are dropped after a panic as if the client had gone away. What others see (the writer, the plan
-//! cache, the registry) is changed by single calls, and each of these keeps its own data consistent.
+//! This is unwind-safe because a session owns its results and transaction, which are dropped after a panic as
+//! on a disconnect. Shared state (the writer, plan cache and registry) is modified through single calls that
+//! each keep it consistent.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -38,18 +38,18 @@ impl ContainedSession {
         self.0.admitted()
     }
 
-    /// Returns the name of the user who has logged on.
+    /// Returns the authenticated user's name.
     pub fn user(&self) -> &str {
         self.0.user()
     }
 
-    /// Drops a result that nobody will read to its end. None means the last result.
+    /// Drops a partially consumed result. None selects the last result.
     pub fn abandon(&mut self, qid: Option<i64>) {
         self.0.abandon(qid);
     }
 
-    /// Like [`ContainedSession::unwound`], and writes a refusal into the audit log. That is left to the session to which the
-    /// client itself is connected, so a refusal has one line also if it was forwarded or is part of a composite query.
+    /// Like [`ContainedSession::unwound`], but also audits rejections. Only the client-facing session does
+    /// this, so forwarded and composite statements are audited once.
     fn outcome<T>(
         &mut self,
         done: Result<Result<T, Failure>, PanicId>,

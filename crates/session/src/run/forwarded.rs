@@ -1,4 +1,4 @@
-//! Passes on the result of an auto-commit write that another member runs.
+//! Relays the result of a forwarded auto-commit write.
 
 use std::time::Instant;
 
@@ -10,11 +10,11 @@ use super::{ClientSession, PullAttempt};
 use crate::failures::{self};
 use crate::forward::{ForwardConnection, ForwardError, Seen};
 
-/// A statement that was sent to the leader. It is also kept here, so that it can be sent to the next leader.
+/// A forwarded statement, retained so that it can be retried on the next leader.
 pub(super) struct Forwarded {
     forward: ForwardConnection,
     pending: Pending,
-    /// The rows that have come over this connection.
+    /// The rows received on this connection.
     came: Seen,
 }
 
@@ -90,8 +90,7 @@ impl ClientSession {
     }
 }
 
-/// Returns what the failure of `CALL { } IN TRANSACTIONS` at another member means. It is many transactions,
-/// and some of them may be committed.
+/// Interprets a remote failure of `CALL { } IN TRANSACTIONS`, some of whose batches may have committed.
 fn of_many(node: u64, error: ForwardError) -> AttemptError<Failure> {
     match error {
         ForwardError::Answered(failure) if failure.code == codes::NOT_A_LEADER => AttemptError::NotDone,

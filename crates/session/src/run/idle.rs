@@ -1,9 +1,7 @@
-//! Ends what a client leaves open between two requests: a transaction, or a result that it has not read to
-//! its end.
+//! Terminates transactions and unconsumed results that a client leaves open between requests.
 //!
-//! Both hold a view of the graph, and a transaction makes other writes wait for a while. They are ended when
-//! their time limit is reached, or by an operator (`TERMINATE TRANSACTIONS`). Without a time limit they may
-//! stay open for ever.
+//! Both pin a view of the graph, and a transaction can block other writes. They end on timeout or by
+//! `TERMINATE TRANSACTIONS`. Without a timeout they can stay open indefinitely.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -17,8 +15,8 @@ use crate::admit::options::TransactionSettings;
 use crate::failures::{self, timed_out};
 
 impl ClientSession {
-    /// Waits until the time limit of what is open is reached or an operator ends it. Then drops it, and keeps
-    /// the reason for the next request.
+    /// Waits for a timeout or termination, then drops the open work and saves the reason for the next
+    /// request.
     pub(super) async fn end_when_due(&mut self) -> Infallible {
         if self.open.is_some() || self.results.len() > 0 {
             let (until, by_client) = self.open_until();
@@ -32,15 +30,16 @@ impl ClientSession {
                 () = self.client.interrupt.raised() => self.interrupted(),
                 () = time => timed_out(by_client),
             };
-            // The next request cancels this future, perhaps while it waits for the leader. So the reason comes first.
+            // Save the reason first, because the next request may cancel this future while it waits for the
+            // leader.
             self.ended = Some(why);
             self.reset_all().await;
         }
         pending().await
     }
 
-    /// Returns the failure for a result that is interrupted. `Terminated` promises that nothing was committed, which is not true
-    /// of an auto-commit write whose rows are being sent.
+    /// Returns the failure for a result that is interrupted. `Terminated` guarantees that nothing was
+    /// committed, which is not true of an auto-commit write whose rows are being sent.
     pub(super) fn interrupted(&self) -> Failure {
         let failure = self.results.iter().find_map(|(_, result)| match result {
             _ if self.open.is_some() => None,
@@ -54,8 +53,7 @@ impl ClientSession {
         failure.map_or_else(Failure::terminated, |failure| self.pipeline.extend_to_submitted(failure))
     }
 
-    /// Returns when the open transaction or result has to end, and whether the client has set that limit.
-    /// Returns None if there is no limit.
+    /// Returns the deadline of the open transaction or result, if any, and whether the client set it.
     fn open_until(&self) -> (Option<Instant>, bool) {
         let settings: Option<&TransactionSettings> = match &self.open {
             Some(open) => Some(&open.settings),
@@ -69,13 +67,12 @@ impl ClientSession {
         settings.map_or((None, false), |settings| (settings.deadline, settings.client_timeout))
     }
 
-    /// Drops a result that nobody will read to its end. None means the last result.
+    /// Drops a partially consumed result. None selects the last result.
     pub fn abandon(&mut self, qid: Option<i64>) {
         self.finish_result(qid.unwrap_or(self.next_qid - 1));
     }
 
-    /// Fails if what was open has been ended, or if the open transaction has to end now. Each request that
-    /// uses it calls this first.
+    /// Fails if the open work was terminated or has timed out. Every request that uses it calls this first.
     pub(super) fn check_open(&mut self) -> Result<(), Failure> {
         if self.open.is_some() || self.ended.as_ref().is_some_and(Failure::is_terminated) {
             self.client.identity.check_logon()?;

@@ -1,5 +1,4 @@
-//! Finds the leader of a database for a session: this node with its writer, or another member, which is reached
-//! over Bolt.
+//! Locates a database's leader: either the local writer or another member reached over Bolt.
 
 use std::sync::Arc;
 
@@ -19,11 +18,9 @@ use crate::failures;
 use crate::forward::{ForwardConnection, ForwardError};
 use crate::limits::REPLAN_WAIT;
 
-/// The node to which writes go now.
+/// The current destination for writes.
 pub(super) enum WritePlace {
-    /// This node.
     Here,
-    /// Another member.
     There(MemberId),
 }
 
@@ -50,7 +47,7 @@ impl Leader for LeaderLocator<'_> {
 
     async fn leader_change(&self) {
         let mut leader = self.database.raft.leader();
-        // It does not matter how the wait ends, because the caller looks at the leader again.
+        // The result is ignored because the caller rechecks the leader.
         drop(tokio::time::timeout(FORWARD_RETRY_PAUSE, leader.changed()).await);
     }
 
@@ -64,7 +61,7 @@ impl Leader for LeaderLocator<'_> {
 }
 
 impl ClientSession {
-    /// Returns where a write runs. If that is here, its plan reflects the schema changes of earlier leaders afterwards.
+    /// Returns where a write runs. A local write is replanned to reflect earlier leaders' schema changes.
     pub(super) async fn route_write(
         &self,
         admitted: &mut Admitted,
@@ -91,8 +88,7 @@ impl ClientSession {
         match database.raft.leader_now() {
             None => Err(AttemptError::NotDone),
             Some(node) if node == own => Ok(WritePlace::Here),
-            // The member that has forwarded the write to this node looks for the leader itself. So no write is
-            // forwarded in a circle.
+            // The forwarding member finds the leader itself, which prevents forwarding loops.
             Some(node) if self.client.info.forwarded_by.is_some() => {
                 Err(AttemptError::Final(failures::not_a_leader(own, node)))
             }
@@ -119,7 +115,7 @@ impl ClientSession {
             .await
     }
 
-    /// Asks another member to resolve a key. Returns None if it does not lead or does not answer.
+    /// Asks another member to resolve a key. Returns None if it is not the leader or does not respond.
     async fn resolve_at(
         &self,
         node: MemberId,
@@ -144,7 +140,7 @@ impl ClientSession {
         }
     }
 
-    /// Returns what the failure of a request to another member means for the write.
+    /// Classifies the failure of a forwarded request.
     pub(super) fn attempt_error(&self, node: MemberId, error: ForwardError) -> AttemptError<Failure> {
         match error {
             ForwardError::Answered(failure) if failure.reports_commit() => AttemptError::Final(failure),
@@ -163,8 +159,7 @@ impl ClientSession {
         }
     }
 
-    /// Returns what it means for the write that no connection to another member could be opened. Nothing was
-    /// sent.
+    /// Classifies a failure to connect to another member. Nothing was sent.
     pub(super) fn unopened(node: MemberId, error: ForwardError) -> AttemptError<Failure> {
         match error {
             ForwardError::Lost(why) => {

@@ -2,43 +2,41 @@
 //!
 //! # The path of a statement
 //!
-//! 1. `backend.rs` makes a [`ClientSession`] for each connection. `contained.rs` wraps it, so that a panic ends
-//!    the statement and not the connection.
+//! 1. `backend.rs` creates a [`ClientSession`] per connection. `contained.rs` wraps it so that a panic fails
+//!    only the statement.
 //! 2. RUN has `crate::admit` resolve and admit the statement. The result is a *pending* statement (`statement.rs`).
 //!    Nothing has run yet.
 //! 3. The first PULL or DISCARD starts the statement:
 //!    - An auto-commit read gets a view that is fresh enough, and runs on it (`read.rs`). Its metadata can ask for
 //!      another view (`past.rs`).
 //!    - An auto-commit write goes to the writer if this node leads, and is forwarded to the leader if not
-//!      (`write.rs`, `forwarded.rs`). Writes that have already arrived behind it go to the writer together with
+//!      (`write.rs`, `forwarded.rs`). Writes that have already arrived after it go to the writer together with
 //!      it (`pipeline.rs`).
 //!    - `CALL { } IN TRANSACTIONS` becomes many writes (`batches.rs`).
 //!    - In an explicit transaction (`transaction.rs`), statements run on one view if the access mode is READ.
 //!      Otherwise they run on the leader, which may be another member (`remote.rs`).
-//!    - On a composite database, each part of the query that runs on a graph gets a session of its own
+//!    - On a composite database, each part of the query that runs on a graph gets a separate session
 //!      (`composite`).
-//! 4. The first and each further PULL sends rows (`result.rs`). If a read takes long, a thread of the pool
-//!    makes its rows while the client reads them (`stream.rs`). The last answer contains the summary
-//!    (`summary.rs`, `timeline.rs`, `summary_keys.rs`).
+//! 4. Each PULL sends rows (`result.rs`). A long read is streamed from a pool thread (`stream.rs`). The final
+//!    response contains the summary (`summary.rs`, `timeline.rs`, `summary_keys.rs`).
 //!
-//! If the writer finds that a transaction was committed before under the same key, the client gets the first
-//! answer again (`repeated.rs`). `results.rs` keeps the open results. `idle.rs` ends what a client leaves
-//! open for too long. `commands.rs` announces changes of users and databases.
+//! If a transaction already committed under the same key, its stored results are replayed (`repeated.rs`).
+//! `results.rs` tracks open results, `idle.rs` times out idle work, and `commands.rs` announces catalog
+//! changes.
 //!
-//! # Why it is divided like this
+//! # Design
 //!
 //! - Statements start with their first PULL and not with RUN. By then the session knows which other writes
 //!   the client has sent, and can let them share a log entry.
-//! - A session hides from its client which node leads. `leader.rs` finds the leader, and `samyama_replica::submit`
-//!   decides what happens when the leader is lost. The files here do what it decides: they send a write to
-//!   the next leader under the same key (`write.rs`, `forwarded.rs`), or run a transaction there again
-//!   (`remote.rs`).
+//! - Leadership is transparent to the client. `leader.rs` finds the leader, and `samyama_replica::submit`
+//!   defines the failover policy. This module carries it out by retrying a write with the same key
+//!   (`write.rs`, `forwarded.rs`) or replaying a transaction (`remote.rs`) on the next leader.
 //!
-//! # What it does not do
+//! # Out of scope
 //!
 //! - It does not read or write Bolt messages, or check their order (`samyama-bolt`).
 //! - It does not execute plans (`samyama_replica::engine`) or order writes (`samyama_replica::writer`).
-//! - It does not check passwords or work out what a user may do (`crate::security`).
+//! - It does not check passwords or evaluate privileges (`crate::security`).
 
 mod backend;
 mod batches;
@@ -104,7 +102,7 @@ pub struct ClientSession {
     /// The open results, by their numbers (`qid`).
     results: Results<ResultState>,
     next_qid: i64,
-    /// The statements that have arrived behind the one that runs.
+    /// The statements pipelined after the running one.
     pipeline: Pipeline,
     /// Whether the last statement is an auto-commit write that is known to be committed.
     is_committed: bool,
@@ -137,7 +135,7 @@ impl Session for ClientSession {
         let mut checked = self.client.settings(options.clone(), may_write).await?;
         if self.client.has_to_log_on(&checked.0) {
             self.client.log_on_late().await?;
-            // The user may have another home database.
+            // The user may have a different home database.
             checked = Box::pin(self.client.settings(options, may_write)).await?;
         }
         let (settings, options) = checked;
@@ -234,8 +232,8 @@ impl Session for ClientSession {
         self.pipeline.announce(pipeline);
     }
 
-    /// Returns false if the next statement is no write, because only a write goes to the writer together with the
-    /// statements behind it.
+    /// Returns false unless the next statement is a write, because only writes are batched with their
+    /// successors.
     fn looks_ahead(&self) -> bool {
         self.admitted().is_none_or(|admitted| admitted.execution() == Execution::Write)
     }
@@ -246,7 +244,7 @@ impl Session for ClientSession {
             ResultState::Running(running) => !running.read,
             ResultState::Forwarded(_) | ResultState::Remote { .. } => true,
         };
-        // What was ended between two requests has left its failure, which may say that it is committed.
+        // Work terminated between requests leaves a failure, which may indicate that it committed.
         self.ended.as_ref().is_some_and(|why| !why.is_terminated())
             || self.open.is_none()
                 && (self.pipeline.submitted() > 0 || self.results.iter().any(|(_, result)| has_begun(result)))
@@ -271,7 +269,7 @@ impl Session for ClientSession {
             return Err(failures::rights_changed());
         }
         if let Mode::Composite(transaction) = &open.mode {
-            // Each part checks the rights on its own database.
+            // Each part checks privileges on its own database.
             self.client.security_context(&open.settings)?;
             let bookmark = Box::pin(transaction.commit()).await;
             self.client.registration.end(true);
@@ -362,7 +360,7 @@ impl ClientSession {
         }
     }
 
-    /// Returns the name of the user who has logged on.
+    /// Returns the authenticated user's name.
     pub fn user(&self) -> &str {
         self.client.identity.principal().name()
     }
@@ -378,7 +376,7 @@ impl ClientSession {
             && (self.pipeline.submitted() > 0 || self.results.iter().any(|(_, result)| writes(result)))
     }
 
-    /// Keeps a statement that is ready to run, and returns the answer to its RUN.
+    /// Registers a pending statement and returns its RUN response.
     fn open_result(&mut self, pending: Pending) -> RunReply {
         let metadata = pending.options.as_ref().map(|options| &options.metadata);
         let database = &pending.admitted.settings.database.name;
@@ -474,7 +472,7 @@ impl ClientSession {
         Ok(())
     }
 
-    /// Starts a statement, unless it has started before.
+    /// Starts a statement, unless it already started.
     async fn start(&mut self, qid: i64) -> Result<(), Failure> {
         if !matches!(self.results.get(&qid), Some(ResultState::Pending(_))) {
             return Ok(());
@@ -521,7 +519,7 @@ impl ClientSession {
         Ok(())
     }
 
-    /// Returns the form in which values are written for this client.
+    /// Returns the value encoding for this client.
     fn dialect(&self) -> Dialect {
         let (major, minor) = self.client.info.version;
         Dialect::of(Version::new(major, minor), self.client.info.utc_datetimes)
@@ -542,8 +540,8 @@ impl ClientSession {
     }
 }
 
-/// Waits for rows to be made or sent, but only until `deadline`. So the time limit also holds while the client
-/// does not read.
+/// Waits until `deadline` for rows to be produced or sent, so that the timeout also applies to a stalled
+/// client.
 async fn until<T>(
     deadline: Option<Instant>,
     emitting: impl Future<Output = Result<T, ExecError>>,

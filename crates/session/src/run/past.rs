@@ -1,4 +1,4 @@
-//! Gets the view for a read that names a past moment, or that waits for changes.
+//! Gets the view for a time travel read or a read that waits for changes.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -33,7 +33,8 @@ impl ClientSession {
                 self.present_view(settings, known()).await
             }
             HistoryRequest::AsOf(moment, kept) => {
-                // A moment reads the same at every consistency level, so a member that may lack a part of it asks the leader.
+                // Time travel results are the same at every consistency level, so a possibly lagging member
+                // asks the leader.
                 let known = known().filter(|_| past::is_applied(&settings.database, *moment));
                 let (present, position) = self.present_view(settings, known).await?;
                 let graph = self.past_graph(settings, *moment, present.view.clone()).await.map_err(failed)?;
@@ -61,7 +62,7 @@ impl ClientSession {
         let build = move || {
             let _place = place;
             resources.scheduler.iter().for_each(|scheduler| scheduler.begin_run());
-            // A panic can be contained here, because only a draft is changed.
+            // Unwind-safe because only a draft is modified.
             let built = panics::contained(|| past::graph_at(&session, number, &present, &limits));
             resources.scheduler.iter().for_each(|scheduler| scheduler.end_run());
             built.unwrap_or_else(|id| Err(error_unchanged(id)))

@@ -1,14 +1,13 @@
-//! Hands auto-commit writes to the writer before it is their turn.
+//! Submits pipelined auto-commit writes to the writer early.
 //!
-//! A client may send many writes without waiting for the answers. If each of them went to the writer only after
-//! the one before it was committed, each would need a log entry and a flush of its own. So a session hands in
-//! the write whose turn it is together with those that have arrived behind it, and they can share an entry.
+//! A client may send many writes without waiting for responses. Submitting them one at a time would cost a
+//! log entry and an fsync each, so a session submits the current write together with those queued after it,
+//! and they can share an entry.
 //!
-//! They take effect in the order in which the client has sent them, and none takes effect unless the one
-//! before it has. If a write fails, the writer refuses those behind it ([`Refusal::Behind`]). If the client is
-//! told of the failure, Bolt ignores the requests behind it, and those writes never run. The writer also
-//! refuses them if the write before them takes long, or has filled the entry. The session then hands them in
-//! again, together, when it is the turn of the first.
+//! They take effect in order, each only if its predecessor did. If a write fails, the writer rejects its
+//! successors ([`Refusal::Behind`]). Once the failure is reported, Bolt ignores their requests, so they never
+//! run. The writer also rejects them if their predecessor is slow or fills the entry, in which case the
+//! session resubmits them together when the first becomes current.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -27,18 +26,18 @@ use super::statement::Pending;
 use crate::admit::{Admitted, Execution};
 use crate::shares::memory::Charge;
 
-/// The auto-commit statements that have arrived behind the one that runs.
+/// The auto-commit statements queued after the running one.
 #[derive(Default)]
 pub(super) struct Pipeline {
-    /// The statements that are not in the writer, in the order in which they have arrived.
+    /// Statements not yet submitted, in arrival order.
     announced: VecDeque<PipelinedStatement>,
-    /// The statements that are in the writer. They come before the `announced` ones.
+    /// Statements already submitted. They precede the `announced` ones.
     submitted: VecDeque<Submitted>,
     /// The memory for their replies, which wait until the client has read the earlier ones.
     charge: Option<Charge>,
 }
 
-/// A statement that was handed to the writer before its RUN.
+/// A statement that was submitted to the writer before its RUN.
 pub(super) struct Submitted {
     pub admitted: Admitted,
     /// See [`Pending::options`].
@@ -51,7 +50,7 @@ impl Pipeline {
         self.announced.extend(announced);
     }
 
-    /// Forgets all statements, because the client will not ask for them any more.
+    /// Discards all statements, because the client will no longer request them.
     pub fn clear(&mut self) {
         self.announced.clear();
         self.submitted.clear();
@@ -73,7 +72,7 @@ impl Pipeline {
         failure
     }
 
-    /// Removes the statement whose RUN has come. Returns it if it is in the writer already.
+    /// Dequeues the statement for the current RUN. Returns it if it was already submitted.
     pub fn take(&mut self, query: &Arc<str>, parameters: &Arc<Map>) -> Option<Submitted> {
         let is_it =
             |known: (&Arc<str>, &Arc<Map>)| Arc::ptr_eq(known.0, query) && Arc::ptr_eq(known.1, parameters);
@@ -93,13 +92,12 @@ impl Pipeline {
 }
 
 impl ClientSession {
-    /// Hands a write to the writer, together with those behind it that can go with it. Returns the reply to the
-    /// first.
+    /// Submits a write together with its eligible successors. Returns the reply to the first.
     pub(super) async fn submit(&mut self, pending: &Pending) -> Reply {
         let database = &pending.admitted.settings.database;
         let mut followers = Vec::new();
-        // If this is another attempt, writes behind it were in the writer before. After an unknown outcome some of
-        // them may be committed, so only the writer's word on each of them allows to hand them in again.
+        // On a retry, the successors were submitted before and some may have committed. They can only be
+        // resubmitted if the writer explicitly rejected each one.
         if self.pipeline.submitted.iter_mut().all(|submitted| is_refused_as_behind(&mut submitted.reply)) {
             followers.extend(self.pipeline.submitted.drain(..).map(|one| (one.admitted, one.options)));
         }
@@ -109,7 +107,7 @@ impl ClientSession {
                 .memory
                 .try_charge((followers.len() + self.pipeline.announced.len()) * WRITE_ROWS_BYTES_FREE);
         }
-        // No statement may overtake those that still wait for their turn with a reply of the writer.
+        // No statement may overtake those whose replies are still unconsumed.
         while self.pipeline.submitted.is_empty()
             && self.pipeline.charge.is_some()
             && let Some(next) = self.pipeline.announced.front()
@@ -134,9 +132,9 @@ impl ClientSession {
         }
     }
 
-    /// Admits a statement before its turn, if it can go to the writer together with `first`: both are writes to the
-    /// same database, and its admission has to wait for nothing. Any other statement is admitted when it is its
-    /// turn, and the client is told then what is wrong with it.
+    /// Admits a statement early if it can be submitted with `first`: both must write to the same database,
+    /// and admission must not block. Any other statement is admitted, and its errors reported, when it
+    /// becomes current.
     fn admit_behind(
         &self,
         first: &Admitted,
@@ -154,7 +152,8 @@ impl ClientSession {
     }
 }
 
-/// Returns whether the reply has come and is [`Refusal::Behind`]. The reply can still be awaited afterwards.
+/// Returns whether the reply has arrived and is [`Refusal::Behind`]. The reply can still be awaited
+/// afterwards.
 fn is_refused_as_behind(receiver: &mut oneshot::Receiver<Reply>) -> bool {
     let reply = match receiver.try_recv() {
         Ok(reply) => reply,

@@ -22,8 +22,8 @@ use crate::compile::plan_cache::Prepared;
 use crate::failures::{of_execution, of_read};
 
 impl ClientSession {
-    /// Returns the view that a transaction reads, and what is known about it. [`TransactionSettings::known_read_index`] explains
-    /// `since`.
+    /// Returns the view that a transaction reads, and its read position.
+    /// [`TransactionSettings::known_read_index`] explains `since`.
     pub(super) async fn read_view(
         &self,
         settings: &TransactionSettings,
@@ -57,7 +57,7 @@ impl ClientSession {
                         closed(&database.name)
                     }
                 })?;
-                // The point is as old as the question.
+                // The staleness counts from when the read index was requested.
                 let age = (settings.level == ReadLevel::Bounded).then_some(Duration::ZERO);
                 (point.max(settings.bookmark), age)
             }
@@ -84,8 +84,8 @@ impl ClientSession {
         with_position(database.published())
     }
 
-    /// Runs an auto-commit read. If the published view is fresh enough, it runs at once on this thread. If it
-    /// takes too long there, it runs again on the pool.
+    /// Runs an auto-commit read. If the published view is fresh enough, it runs inline, and restarts on the
+    /// pool if it takes too long.
     pub(super) async fn read(&self, mut pending: Box<Pending>) -> Result<Box<Running>, Failure> {
         let mut statement = self.statement(&pending, now_ns());
         let timeout = pending.admitted.settings.client_timeout;
@@ -109,7 +109,7 @@ impl ClientSession {
         }
         statement.security = self.client.security_now(&pending.admitted)?;
         if pending.admitted.settings.history.is_some() {
-            // Building the view may have taken the place of this statement's flag.
+            // Building the view may have replaced this statement's cancel flag.
             statement.cancel = self.new_cancel_flag();
         }
         let (statement, view) = (Arc::new(statement), published.view.clone());
@@ -126,11 +126,10 @@ impl ClientSession {
         Ok(pending.running(rows.map_err(|error| of_execution(&error, timeout))?, position))
     }
 
-    /// Returns the time from which on a read index has to be asked for to serve this read: the read has arrived, and
-    /// the writes before it on this connection are done.
+    /// Returns the earliest request time of a read index that can serve this read: after the read arrived and
+    /// the connection's earlier writes completed.
     ///
-    /// A client may send many reads without waiting for the answers. They have all arrived when the first of them
-    /// asks for a read index, so they share it.
+    /// Pipelined reads have all arrived by the time the first requests a read index, so they share it.
     fn read_since(&self, pending: &Pending) -> Instant {
         let received = pending.options.as_ref().and_then(|options| options.received);
         received.map_or_else(Instant::now, |received| received.max(self.client.written_at))
@@ -146,10 +145,10 @@ impl ClientSession {
         Ok(())
     }
 
-    /// Runs a read on the published view, if that is fresh enough. Returns None if something has to be waited
-    /// for, and no rows if the read takes too long for this thread.
+    /// Runs a read on the published view if it is fresh enough. Returns None if it would have to wait, and no
+    /// rows if the read is too slow to run inline.
     ///
-    /// This does not clone the Arc of the view; a clone would make all threads write one shared counter.
+    /// Does not clone the view's `Arc`, which avoids contention on the reference count.
     fn read_at_once(
         &self,
         statement: &mut Statement,
@@ -165,7 +164,7 @@ impl ClientSession {
                 return None;
             }
             if statement.security.user.is_some() {
-                // If the user is refused now, the caller's other way finds that too, and reports it.
+                // If authorization fails, the caller's slow path reports it.
                 statement.security = self.client.security_now(admitted).ok()?;
             }
             let rows = result::read_here(database, statement, &published.view);

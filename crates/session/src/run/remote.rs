@@ -1,11 +1,9 @@
-//! Keeps an explicit transaction that is open on another member, and what its client was told of it, so that
-//! it can run again.
+//! Tracks a forwarded explicit transaction and its results so that it can be replayed.
 //!
-//! The transaction is lost together with its leader. If the client were told so, its driver would wait a
-//! second and send everything again. This node can run the transaction again at once: it sends the same
-//! statements to the new leader, and compares the answers with those that the client has, record by record.
-//! If they are the same, the client notices nothing. If not, the client is told to run the transaction again.
-//! `samyama_replica::submit` decides when that happens.
+//! The transaction is lost with its leader. Reporting that would make the driver back off for a second and
+//! resend everything. Instead, this node immediately replays the statements on the new leader and compares
+//! the results record by record. If they match, the failover is transparent; otherwise the client gets a
+//! retryable error. `samyama_replica::submit` decides when to replay.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,33 +34,32 @@ pub(super) struct RemoteTransaction {
     pub transcript: Transcript,
 }
 
-/// The statements of a transaction, and what its client was told of them.
+/// A transaction's statements and the results sent to its client.
 #[derive(Default)]
 pub(super) struct Transcript {
-    /// The statements in the order in which the connection got them. The connection numbers them in the same way.
-    /// Once the transaction is too long to run again, only those with open results are kept.
+    /// The statements in order, numbered as on the connection. Once the transaction is too long to replay,
+    /// only those with open results are kept.
     statements: BTreeMap<usize, ToldStatement>,
     count: usize,
-    /// The size of the texts and parameters.
+    /// The total size of the queries and parameters.
     bytes: usize,
     /// The member that last received a COMMIT or a replay of these statements, and when.
     pub last_sent: Option<(MemberId, Instant)>,
 }
 
-/// A statement, and what its client was told of its result.
+/// A statement and the part of its result sent to the client.
 struct ToldStatement {
     admitted: Admitted,
     started: Instant,
     /// The rows that the client has received.
     seen: Seen,
-    /// Set when the client was told that the result has ended.
+    /// Set once the client has received the end of the result.
     end: Option<ResultEnd>,
-    /// The summary, if the repeated run has ended right after the rows that the client has. The client's next
-    /// PULL gets it.
+    /// The summary for the client's next PULL, if the replay ended right after the rows already sent.
     final_summary: Option<Map>,
 }
 
-/// How the client was told that a result has ended.
+/// The end of a result as reported to the client.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct ResultEnd {
     /// Whether the client has discarded the rest of the rows.
@@ -71,7 +68,7 @@ struct ResultEnd {
     stats: u128,
 }
 
-/// Where a transaction is open after it has run again.
+/// The location of a replayed transaction.
 pub(super) enum Moved {
     Here(HeldTransaction),
     There(Box<ForwardConnection>),
@@ -151,14 +148,14 @@ impl RemoteTransaction {
 }
 
 impl Transcript {
-    /// Returns whether the transaction is too long to run again.
+    /// Returns whether the transaction is too long to replay.
     pub fn is_too_long(&self) -> bool {
         self.count > TRANSCRIPT_STATEMENTS_MAX || self.bytes > TRANSCRIPT_BYTES_MAX
     }
 }
 
 impl ToldStatement {
-    /// Runs the statement again on another connection, up to the last row that the client has.
+    /// Replays the statement on another connection, up to the last row that the client has.
     async fn repeat(&mut self, forward: &mut ForwardConnection, number: usize) -> Result<(), ForwardError> {
         forward.run(&self.admitted.query, &self.admitted.parameters, None)?;
         let mut seen = Seen::default();
@@ -195,8 +192,8 @@ fn stats_of(stats: Option<&Value>) -> u128 {
 }
 
 impl ClientSession {
-    /// Sends rows of a statement to the client. Returns `Retry` if the leader was lost and the transaction has
-    /// run again on the next one. Then the pull has to be repeated, with the same `retry_until`.
+    /// Sends rows of a statement to the client. Returns `Retry` if the leader was lost and the transaction
+    /// was replayed on the next one. The caller must then repeat the pull with the same `retry_until`.
     pub(super) async fn pull_remote<R: RecordSink>(
         &mut self,
         statement: usize,
@@ -229,7 +226,7 @@ impl ClientSession {
         Ok(PullAttempt::Retry)
     }
 
-    /// Runs the statements of a transaction again on the node that leads now.
+    /// Replays a transaction on the current leader.
     pub(super) async fn run_transcript(
         &mut self,
         open: &ExplicitTransaction,
@@ -270,7 +267,7 @@ impl ClientSession {
         })
     }
 
-    /// Runs the statements again in the writer of this node, which leads now.
+    /// Replays the statements on the local writer, now that this node is the leader.
     async fn run_transcript_here(
         &mut self,
         open: &ExplicitTransaction,
@@ -309,7 +306,7 @@ impl ClientSession {
         Ok(held)
     }
 
-    /// Replaces the results that the client is still reading by those that this node has made.
+    /// Replaces the client's open results with the locally replayed ones.
     fn take_over(&mut self, mut results: Vec<Option<Running>>) {
         for state in self.results.values_mut() {
             if let ResultState::Remote { statement } = state

@@ -1,5 +1,5 @@
-//! Answers a transaction that was committed before under the same key. The client gets the first answers
-//! again, and nothing runs.
+//! Replays the stored results of a transaction that already committed under the same key, without executing
+//! it.
 
 use samyama_api::{Failure, codes, gql};
 use samyama_raft::LogIndex;
@@ -9,16 +9,16 @@ use samyama_replica::keys::AppliedTransaction;
 use super::statement::{Pending, Running, digest};
 use crate::failures;
 
-/// An explicit transaction that was committed before.
+/// An explicit transaction that already committed.
 pub(super) struct RepeatedTransaction {
     key: String,
-    /// The answers to the statements that the client has not sent again yet, the last one first.
+    /// The results not yet replayed, in reverse order.
     answers: Vec<StoredResult>,
     /// The log index at which the transaction was committed.
     index: LogIndex,
 }
 
-/// Returns the answers that are kept with a key.
+/// Decodes the results stored with a key.
 pub(super) fn answers(applied: &AppliedTransaction) -> Result<Vec<StoredResult>, Failure> {
     if applied.is_abandoned {
         return Err(failures::abandoned());
@@ -39,8 +39,7 @@ impl RepeatedTransaction {
         Ok(Self { key: key.to_owned(), answers, index: applied.index })
     }
 
-    /// Returns the first answer to the next statement. Fails if this is not the same statement as the first
-    /// time.
+    /// Returns the next stored result. Fails if the statement differs from the original.
     pub fn run(&mut self, pending: &Pending) -> Result<Running, Failure> {
         let digest = digest(&pending.admitted);
         match self.answers.pop_if(|answered| answered.digest == digest) {
@@ -49,8 +48,8 @@ impl RepeatedTransaction {
         }
     }
 
-    /// Returns the log index at which the transaction was committed. Fails if some of its statements have not
-    /// come.
+    /// Returns the log index at which the transaction was committed. Fails if some of its statements were not
+    /// resent.
     pub fn commit(&self) -> Result<LogIndex, Failure> {
         if self.answers.is_empty() { Ok(self.index) } else { Err(failures::key_misused(&self.key)) }
     }

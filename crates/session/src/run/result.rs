@@ -1,5 +1,4 @@
-//! Gives the rows of an open result to the client: those that are ready, and then those of a stream that
-//! still makes them.
+//! Sends a result's rows to the client: buffered rows first, then streamed ones.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -25,36 +24,33 @@ use crate::limits::{INLINE_BATCH_BYTES_MAX, INLINE_READ_ROWS_MAX};
 use crate::node::NodeContext;
 use crate::shares::memory::Unsent;
 
-/// The rows of a result.
 pub struct Rows {
-    /// The rows that are ready.
     ready: VecDeque<Batch>,
-    /// The number of rows of the first batch that were given already.
+    /// The number of rows of the first batch that were already sent.
     skip: usize,
-    /// Makes the rows after the `ready` ones. None if there are no more.
+    /// Produces the rows after the `ready` ones. None if there are no more.
     stream: Option<Stream>,
-    /// The room that the batch being given takes in the stream.
+    /// The stream buffer permit for the current batch.
     room: Option<BufferPermit>,
     /// The memory of the rows that [`Rows::gather`] has waited for.
     gathered: Vec<Unsent>,
-    /// The memory of large rows that were ready from the beginning.
+    /// The reservation for a large, initially buffered result.
     pub reserved: Option<Reservation>,
     /// The error of the statement, if it has failed after the `ready` rows.
     failure: Option<ExecError>,
     /// See [`Statement::must_finish`].
     must_finish: bool,
-    /// Whether the rows are not available: they were given before, and cannot be given again.
+    /// Whether this is a replayed result whose rows are unavailable.
     pub are_missing: bool,
-    /// The number of rows that the client has received from another member. They are not given again.
+    /// The number of rows that the client has received from another member. They are not resent.
     sent_before: u64,
     source: EntitySource,
     pub profile: Option<Value>,
-    /// Whether the result has at least one row, as far as that is known.
+    /// Whether the result is known to have at least one row.
     pub any: bool,
 }
 
-/// Where the nodes and relationships among the rows are looked up: in the view on which the statement has
-/// run, or in what was kept with an earlier answer.
+/// Where a result's nodes and relationships are resolved: the statement's view or a stored result.
 enum EntitySource {
     /// There are no nodes or relationships among the rows.
     Nothing,
@@ -80,7 +76,7 @@ impl Rows {
         Self::of(batches.into(), EntitySource::Graph { view, uuid })
     }
 
-    /// Makes a result of rows that were given before. `rows` is None if they cannot be given again.
+    /// Creates a result from stored rows. `rows` is None if they cannot be replayed.
     pub fn recalled(rows: Option<Batch>, recalled: StoredEntities) -> Self {
         let are_missing = rows.is_none();
         Self { are_missing, ..Self::of(rows.into_iter().collect(), EntitySource::Recalled(recalled)) }
@@ -104,8 +100,7 @@ impl Rows {
         }
     }
 
-    /// Skips the rows that the client has already. Returns false if these are other rows. Works only without
-    /// a stream.
+    /// Skips the rows already sent to the client. Returns false if they differ. Only valid without a stream.
     pub fn skip(&mut self, has: Seen, dialect: Dialect, mut memory: OutputMemory) -> bool {
         let (mut seen, mut bytes) = (Seen::default(), Vec::new());
         while seen.count < has.count {
@@ -135,14 +130,14 @@ impl Rows {
         self.sent_before
     }
 
-    /// Returns whether all rows have been given. Works only without a stream.
+    /// Returns whether all rows were sent. Only valid without a stream.
     pub fn is_over(&self) -> bool {
         self.ready.iter().map(|batch| batch.rows).sum::<usize>() <= self.skip
     }
 
-    /// Gives at most `n` rows to the client. Returns true if there may be more.
+    /// Sends at most `n` rows to the client. Returns true if there may be more.
     ///
-    /// If the statement fails after it has made some rows, the client gets these rows first. The next pull
+    /// If the statement fails after producing some rows, the client gets these rows first. The next pull
     /// returns the error.
     pub async fn emit<R: RecordSink>(
         &mut self,
@@ -193,7 +188,7 @@ impl Rows {
             left -= (next - self.skip) as u64;
             self.skip = next;
             if !discard && records.flush_if_full().await.is_err() {
-                // The client has gone away, so the statement has to end.
+                // The client disconnected, so cancel the statement.
                 return Err(ExecError::cancelled());
             }
             if slice.is_over() {
@@ -203,17 +198,17 @@ impl Rows {
         }
     }
 
-    /// Returns whether the memory of the rows that are ready is taken already.
+    /// Returns whether memory for the buffered rows is already reserved.
     pub fn is_reserved(&self) -> bool {
         self.reserved.is_some() || !self.gathered.is_empty()
     }
 
-    /// Returns the memory of the rows that are ready.
+    /// Returns the size of the buffered rows.
     pub fn ready_bytes(&self) -> usize {
         self.ready.iter().map(|batch| batch.bytes).sum()
     }
 
-    /// Waits for all rows, and keeps them. They may take `bytes_max` bytes.
+    /// Buffers all remaining rows, up to `bytes_max`.
     pub async fn gather(&mut self, bytes_max: usize) -> Result<(), ExecError> {
         let mut bytes = self.ready_bytes();
         while self.fill().await? {
@@ -226,8 +221,7 @@ impl Rows {
         Ok(())
     }
 
-    /// Drops the rows that are left, and ends the statement that still makes them. Returns false if the
-    /// statement has to run to its end.
+    /// Drops the remaining rows and cancels their statement. Returns false if it must run to completion.
     fn give_up(&mut self) -> bool {
         if self.must_finish && (self.stream.is_some() || self.failure.is_some()) {
             return false;
@@ -258,8 +252,8 @@ impl Rows {
     }
 }
 
-/// Runs a read to its end on this thread. Returns None if it takes too long or has too many rows for that.
-/// Then nobody has seen any of the rows, and it can run elsewhere.
+/// Runs a read inline. Returns None if it is too slow or has too many rows; nothing has been sent by then, so
+/// it can restart elsewhere.
 pub fn read_here(database: &Database, statement: &Statement, view: &View) -> Result<Option<Rows>, ExecError> {
     let mut batches = VecDeque::new();
     let mut rows = 0;
@@ -301,7 +295,7 @@ pub async fn read(
     }
 }
 
-/// Runs a read from its beginning on a thread of the pool, where it delays nobody.
+/// Runs a read from the start on a pool thread, where it cannot block other connections.
 pub async fn read_on_pool(
     node_context: &Arc<NodeContext>,
     database: &Arc<SessionDatabase>,

@@ -1,7 +1,6 @@
-//! Keeps the open results of a connection by their numbers.
+//! A connection's open results, by id.
 
-/// A list of results, sorted by number. Most of the time there is one result at most, and the list keeps its
-/// memory for the next one.
+/// Results sorted by id. There is usually at most one, and the vector's allocation is reused.
 pub struct Results<T>(Vec<(i64, T)>);
 
 impl<T> Default for Results<T> {

@@ -1,5 +1,4 @@
-//! Keeps a statement of a session: pending between RUN and its first PULL, then running on this node or on
-//! another one.
+//! Statement states: pending between RUN and the first PULL, then running locally or remotely.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -40,26 +39,25 @@ use crate::shares::memory::Charge;
 /// A statement between RUN and its first PULL.
 pub struct Pending {
     pub admitted: Admitted,
-    /// The options that the client has sent, if the statement is a transaction of its own. They are needed to
-    /// forward it.
+    /// The client's options for an auto-commit statement, needed for forwarding.
     pub options: Option<TransactionOptions>,
     pub started: Instant,
-    /// Receives the reply of the writer, if the statement was handed in together with the one before it.
+    /// Receives the writer's reply if the statement was submitted with its predecessor.
     pub submitted: Option<oneshot::Receiver<Reply>>,
-    /// What is known of the attempts to get it done, if it is an auto-commit write.
+    /// The retry state of an auto-commit write.
     pub submission: Submission,
-    /// The rows that the client has received from a leader that is lost.
+    /// The rows that the client received from a previous leader.
     pub seen: Seen,
 }
 
-/// A statement that runs or has run.
+/// A running or completed statement.
 pub struct Running {
     pub prepared: Arc<Prepared>,
     pub settings: Arc<TransactionSettings>,
     pub rows: Rows,
     pub counters: Counters,
     pub profile: Option<Value>,
-    /// The log index at which the statement took effect, or on which its result rests.
+    /// The log index at which the statement took effect, or that its result is based on.
     pub index: LogIndex,
     /// The leader of that entry, if it is known.
     pub leader: Option<Leadership>,
@@ -71,14 +69,14 @@ pub struct Running {
     pub read: bool,
     /// The user on whose behalf it runs.
     pub security: SecurityContext,
-    /// Whether it was done before under the same key, and this is the first answer again.
+    /// Whether this is a replay of a stored result.
     pub repeated: bool,
-    /// The bookmark, if it covers other databases than the statement's own.
+    /// The bookmark, if it covers databases other than the statement's own.
     pub bookmark: Option<Arc<str>>,
     /// The transaction on a composite database that ends with the last row.
     pub composite: Option<Arc<CompositeTransaction>>,
     pub started: Instant,
-    /// A warning about this run, beside those about its plan.
+    /// An execution warning, in addition to the plan's warnings.
     pub warning: Option<Box<Notification>>,
     /// The memory of its request, and of the rows that were ready when it started.
     pub charges: (Arc<Charge>, Option<Charge>),
@@ -102,12 +100,12 @@ impl Pending {
         Self { admitted, options, started, submitted: None, submission, seen: Seen::default() }
     }
 
-    /// Returns whether the statement is many transactions (`CALL { } IN TRANSACTIONS`).
+    /// Returns whether the statement runs in several transactions (`CALL { } IN TRANSACTIONS`).
     pub fn is_many(&self) -> bool {
         self.admitted.prepared.plan.is_batched()
     }
 
-    /// Makes the result of a read that rests on `position`.
+    /// Creates the result of a read at `position`.
     pub fn running(self: Box<Self>, rows: Rows, position: ReadPosition) -> Box<Running> {
         let Pending { admitted: Admitted { prepared, settings, security, charge, .. }, started, .. } = *self;
         Box::new(Running {
@@ -131,7 +129,7 @@ impl Pending {
         })
     }
 
-    /// Makes the result of a statement that has run in the writer of this node.
+    /// Creates the result of a statement that ran on the local writer.
     pub fn written(&self, result: WriteResult, index: LogIndex, leader: Leadership) -> Running {
         let view = result.entities.unwrap_or_default();
         let mut rows = Rows::buffered(result.rows, view, Arc::clone(&self.admitted.settings.database.uuid));
@@ -140,7 +138,7 @@ impl Pending {
         Running { profile: result.profile, leader: Some(leader), ..done }
     }
 
-    /// Makes a result of the first answer that was given under the same key.
+    /// Replays the result stored under the same key.
     pub fn replayed(&self, answered: StoredResult, index: LogIndex) -> Running {
         let recalled = answered.recalled.with_uuid(Arc::clone(&self.admitted.settings.database.uuid));
         let Admitted { prepared, settings, security, .. } = &self.admitted;
@@ -153,7 +151,7 @@ impl Pending {
         Running { repeated: true, ..self.done(rows, answered.counters, index) }
     }
 
-    /// Makes the result of a write that took effect at `index`.
+    /// Creates the result of a write that took effect at `index`.
     pub fn done(&self, rows: Rows, counters: Counters, index: LogIndex) -> Running {
         Running {
             rows,
@@ -178,7 +176,7 @@ impl Pending {
 }
 
 impl Running {
-    /// Charges the rows that wait for the client. Those of a committed write cannot be refused.
+    /// Charges for the buffered rows. This cannot fail for a committed write.
     pub fn charge_rows(&mut self, is_committed: bool) -> Result<(), Failure> {
         if self.rows.is_reserved() {
             return Ok(());
@@ -194,7 +192,7 @@ impl Running {
         Ok(())
     }
 
-    /// Returns the failure for an error that comes while the rows are made.
+    /// Converts an error raised while producing rows.
     pub fn failure(&self, error: &ExecError) -> Failure {
         let failure = of_execution(error, self.settings.client_timeout);
         if self.follows_batches() { after_committed_batches(failure) } else { failure }
@@ -243,7 +241,7 @@ impl ClientSession {
         transaction_ns: i128,
     ) -> Statement {
         let mut statement = self.statement_of(&pending.admitted, cancel, transaction_ns);
-        // The statement was forwarded to another member before this node came to lead.
+        // The statement was forwarded to another member before this node became leader.
         if let Some(note) = pending.submission.earlier_note() {
             statement.keys.forward = Some(note.key);
             statement.takes_key |= note.is_again;
@@ -251,7 +249,7 @@ impl ClientSession {
         statement
     }
 
-    /// Makes the value that the engine runs.
+    /// Builds the engine's statement.
     pub(super) fn statement_of(
         &self,
         admitted: &Admitted,
@@ -263,7 +261,7 @@ impl ClientSession {
         let client = admitted.owned_key();
         let digest = if client.is_some() { digest(admitted) } else { 0 };
         Statement {
-            // A user who can change nothing needs no key, and must not fill the table of those who can.
+            // A read-only user needs no key and must not be able to fill the key table.
             takes_key: (client.is_some() && security.may_change_graph())
                 || settings.forward.is_some_and(|note| note.is_again),
             keys: TransactionKeys { forward: settings.forward.map(|note| note.key), client },
@@ -308,7 +306,7 @@ impl ClientSession {
         }
     }
 
-    /// Returns the flag with which other tasks can end the statement that runs next.
+    /// Returns the cancel flag for the next statement.
     pub(super) fn new_cancel_flag(&self) -> CancelFlag {
         let cancel = CancelFlag::default();
         *self.client.interrupt.cancel.lock() = cancel.clone();
@@ -319,12 +317,12 @@ impl ClientSession {
     }
 }
 
-/// Returns a hash of a statement's text, parameters and user, to recognise the statement when it comes again. With
-/// the user among them, nobody gets an answer that was given to somebody else.
+/// Hashes a statement's text, parameters and user to recognize a retry. Including the user prevents replaying
+/// another user's result.
 pub(super) fn digest(admitted: &Admitted) -> u128 {
     let mut digest = Digest::default();
     digest.bytes(admitted.query.as_bytes());
-    // What the session has added are hashes of passwords, which differ each time.
+    // Skip the password hashes added by the session, which differ on every attempt.
     for (key, value) in admitted.parameters.iter().filter(|(key, _)| !is_from_session(key)) {
         digest.bytes(key.as_bytes()).value(value);
     }

@@ -1,8 +1,7 @@
-//! Streams the rows of a read from a thread of the pool to the client that reads them.
+//! Streams a read's rows from a pool thread to the client.
 //!
-//! The rows that are made and not yet read are limited in number and size. If the limit is reached, the
-//! thread waits for the client. It then uses no core and gives its place in the pool to another read, so
-//! clients that do not read delay nobody. Dropping a [`Stream`] ends its read.
+//! Buffered rows are bounded in count and size. At the limit, the thread blocks and releases its pool slot,
+//! so slow clients do not delay other reads. Dropping a [`Stream`] cancels its read.
 
 use std::sync::Arc;
 
@@ -22,15 +21,13 @@ use crate::shares::memory::Unsent;
 use crate::shares::quota::{Permit, Quota};
 use crate::shares::tenant::Tenant;
 
-/// An item of a stream.
 pub enum Next {
-    /// A batch of rows, and the room that it takes in the stream until that is dropped.
+    /// A batch of rows and its buffer permit.
     Rows(Batch, BufferPermit),
     End(ReadDone),
 }
 
-/// The room that a batch takes in its stream. It also counts the batch among the rows that this node has not
-/// sent yet.
+/// A batch's share of the stream buffer. Also counts it toward the node's unsent bytes.
 pub struct BufferPermit {
     _permit: OwnedSemaphorePermit,
     pub unsent: Unsent,
@@ -45,7 +42,7 @@ pub struct Stream {
 }
 
 impl Stream {
-    /// Waits for a place in the pool and starts a read there.
+    /// Waits for a pool slot and starts a read there.
     pub async fn start(
         node_context: &Arc<NodeContext>,
         database: &Arc<SessionDatabase>,
@@ -73,7 +70,7 @@ impl Stream {
         tokio::task::spawn_blocking(move || {
             let ended = engine::run_read(&statement, &view, RunOn::Pool, |batch| maker.send(batch));
             let ended = maker.refusal.take().map_or(ended, Err);
-            // It does not matter if the reader has gone away.
+            // The reader may have been dropped.
             drop(maker.pieces.send(ended.map(Next::End)));
         });
         Ok(Self { pieces, room, cancel, has_ended: false })
@@ -89,7 +86,7 @@ impl Stream {
 impl Drop for Stream {
     fn drop(&mut self) {
         if !self.has_ended {
-            // While the thread makes no row for a long time, this flag is the only thing that it checks.
+            // A thread that is not producing rows only checks this flag.
             self.cancel.raise();
         }
         self.room.close();
@@ -100,24 +97,23 @@ impl Drop for Stream {
 struct Producer {
     database: Arc<SessionDatabase>,
     pool: Arc<Quota>,
-    /// The places for threads that wait for their clients.
+    /// The quota of threads blocked on clients.
     waiting: Arc<Quota>,
     runtime: Handle,
     pieces: mpsc::UnboundedSender<Result<Next, ExecError>>,
     room: Arc<Semaphore>,
-    /// The place of this thread in the pool. None while it waits for the client.
+    /// This thread's pool slot. None while it waits for the client.
     place: Option<Permit>,
-    /// Reserved at the first wait, because the pool no longer limits the number of these threads then.
+    /// Reserved at the first wait, when the pool stops bounding the number of these threads.
     thread_memory: Option<Reservation>,
-    /// Why the stream has to end although its statement has not failed.
+    /// An error from the stream itself, as opposed to its statement.
     refusal: Option<ExecError>,
 }
 
 impl Producer {
-    /// Sends a batch, and waits while there is no room for it. Returns false if the statement has to end.
+    /// Sends a batch, blocking while the buffer is full. Returns false if the statement must stop.
     fn send(&mut self, batch: Batch) -> bool {
-        // The lower bound limits the number of batches. Because of the upper bound, a batch that is larger
-        // than the whole room can still be sent.
+        // The lower bound limits the number of batches. The upper bound lets an oversized batch through.
         let weight = batch.bytes.clamp(STREAM_BYTES_MAX / STREAM_BATCHES_MAX, STREAM_BYTES_MAX) as u32;
         let permit = match Arc::clone(&self.room).try_acquire_many_owned(weight) {
             Ok(permit) => permit,
@@ -135,8 +131,8 @@ impl Producer {
         self.pieces.send(Ok(Next::Rows(batch, room))).is_ok()
     }
 
-    /// Waits until the client has read enough. Returns None if it has gone away, or if too many threads wait
-    /// already.
+    /// Waits for buffer space. Returns None if the client disconnected or too many threads are already
+    /// blocked.
     fn wait_for_room(&mut self, weight: u32) -> Option<OwnedSemaphorePermit> {
         let Some(_waiting) = self.waiting.try_acquire(&self.database.tenant, 1) else {
             self.refusal = Some(too_many_waiting(&self.database.tenant));

@@ -1,4 +1,4 @@
-//! Makes the summary of a result, which Bolt sends in the last SUCCESS: type, counters, statuses, bookmark
+//! Builds the summary of a result, which Bolt sends in the last SUCCESS: type, counters, statuses, bookmark
 //! and plan.
 
 use std::cell::RefCell;
@@ -34,16 +34,16 @@ pub struct Summary<'a> {
     pub is_confirmed: bool,
     pub read: bool,
     pub security: &'a SecurityContext,
-    /// Whether the statement was done before under the same key.
+    /// Whether this is a replay of a stored result.
     pub repeated: bool,
-    /// The bookmark, if it covers other databases than the statement's own.
+    /// The bookmark, if it covers databases other than the statement's own.
     pub bookmark: Option<&'a Arc<str>>,
-    /// Whether the statement is a transaction of its own. Only then does the summary have a bookmark.
+    /// Only auto-commit statements have a bookmark in their summary.
     pub auto_commit: bool,
     pub started: Instant,
 }
 
-/// Returns whether a warning, or its absence, tells which names the whole graph has, or how many nodes have a label.
+/// Returns whether a warning, or its absence, reveals names or label counts from the whole graph.
 fn describes_graph(notification: &Notification) -> bool {
     notification.unknown.is_some() || notification.code.ends_with(".NoApplicableIndex")
 }
@@ -56,7 +56,7 @@ impl Summary<'_> {
     fn map(&self, words: &Words) -> Map {
         let mut map = Map::with_capacity(8);
         let database = &self.settings.database.name;
-        // The frequent keys are inserted in their order, so that the map never has to move an entry.
+        // The frequent keys are inserted in sorted order, so that the map never has to move an entry.
         let mut put = |key: &Arc<str>, value: Value| map.insert(Arc::clone(key), value);
         if self.auto_commit {
             let own = || match self.settings.other_bookmarks {
@@ -95,9 +95,9 @@ impl Summary<'_> {
         map
     }
 
-    /// Returns a description of the plan with only what the client may know.
+    /// Redacts a plan description for this client.
     fn redacted(&self, plan: Value) -> Value {
-        // The numbers of rows that the planner expects are worked out from the whole graph.
+        // Row estimates are derived from the whole graph.
         if self.sees_whole_graph() { plan } else { without_estimates(plan) }
     }
 
@@ -123,7 +123,7 @@ impl Summary<'_> {
     }
 }
 
-/// Removes the numbers of rows that the planner expects from the description of a plan.
+/// Removes the row estimates from a plan description.
 fn without_estimates(plan: Value) -> Value {
     match plan {
         Value::Map(map) => {
@@ -136,17 +136,16 @@ fn without_estimates(plan: Value) -> Value {
     }
 }
 
-/// A value that this thread has made for a summary, with the facts from which it was made.
+/// A memoized summary value and its inputs.
 struct LastMade<T> {
-    /// The name of the database.
     database: Arc<str>,
-    /// The facts from which the value was made.
+    /// The inputs that produced the value.
     what: T,
     value: Value,
 }
 
 impl<T: PartialEq> LastMade<T> {
-    /// Returns the value for `what`. Makes it with `write` only if the last one was made from other facts.
+    /// Returns the value for `what`, calling `write` only if the inputs changed.
     fn again(last: &mut Option<Self>, database: &Arc<str>, what: T, write: impl FnOnce() -> Value) -> Value {
         match last {
             Some(last) if last.what == what && last.database == *database => last.value.clone(),
@@ -155,8 +154,7 @@ impl<T: PartialEq> LastMade<T> {
     }
 }
 
-/// The values that this thread has made last. They can be used again as long as nothing is written to the
-/// database, because then all its reads have the same outcome and bookmark.
+/// This thread's memoized values. Between writes, all reads of a database have the same status and bookmark.
 struct Last {
     outcome: Option<LastMade<StatusFacts>>,
     bookmark: Option<LastMade<LogIndex>>,
@@ -172,8 +170,8 @@ fn bookmark(database: &Arc<str>, index: LogIndex) -> Value {
     })
 }
 
-/// The facts that the status of a result contains. Its diagnostic record says on which log index and leader
-/// the result rests.
+/// The inputs of a result's status. Its diagnostic record reports the log index and leader that the result is
+/// based on.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct StatusFacts {
     has_columns: bool,
@@ -182,7 +180,7 @@ struct StatusFacts {
     index: LogIndex,
     leader: Option<Leadership>,
     staleness_ms: Option<u64>,
-    /// Whether the statement was done before under the same key.
+    /// Whether this is a replay of a stored result.
     repeated: bool,
 }
 
@@ -302,7 +300,7 @@ fn text(text: &Arc<str>) -> Value {
     Value::String(Arc::clone(text))
 }
 
-/// Returns a notification in the form of Bolt 5.6 and later.
+/// Returns a notification in the format of Bolt 5.6 and later.
 fn as_status(notification: &Notification) -> Map {
     pairs([
         ("gql_status", text(&notification.gql_status)),
@@ -321,7 +319,7 @@ fn as_status(notification: &Notification) -> Map {
     ])
 }
 
-/// Returns a notification in the form of Bolt 5.4 and earlier.
+/// Returns a notification in the format of Bolt 5.4 and earlier.
 fn as_notification(notification: &Notification) -> Map {
     pairs([
         ("code", text(&notification.code)),

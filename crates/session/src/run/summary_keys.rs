@@ -1,5 +1,4 @@
-//! Keeps the strings that summaries contain, allocated once for each thread. If threads shared them, cores
-//! would wait for each other whenever they count references to the same string.
+//! Summary strings, allocated per thread to avoid contention on their reference counts.
 
 use std::sync::Arc;
 
@@ -11,7 +10,7 @@ macro_rules! words {
         pub struct Words { pub counters: [Arc<str>; 12], $(pub $name: Arc<str>),* }
 
         thread_local! {
-            /// Cloning one of these only counts a reference, which is faster than an allocation.
+            /// Cloning one of these only increments a reference count, which is faster than an allocation.
             pub static WORDS: Words = Words {
                 counters: Counters::default().by_name().map(|(name, _)| Arc::from(name)),
                 $($name: Arc::from($text)),*

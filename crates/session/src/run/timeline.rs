@@ -1,5 +1,4 @@
-//! Adds to the profile of a write how long each step of its replication took. The leader's page `/log/INDEX`
-//! says the same.
+//! Adds replication timings to a write's profile. The leader's `/log/INDEX` endpoint reports the same data.
 
 use std::sync::Arc;
 
@@ -10,12 +9,12 @@ use samyama_raft::EntryTrace;
 /// the log entry, and when the entry was
 ///
 /// - on the disk of this node,
-/// - on the disk of each follower that has answered,
+/// - on the disk of each follower that has acknowledged it,
 /// - on the disks of a quorum,
 /// - applied.
 ///
-/// Times are in microseconds and count from when the entry was proposed. The write is answered, so it is
-/// applied by now. Where no time has been noted yet, the current time is used.
+/// Times are in microseconds since the proposal. The write has completed and is therefore applied, so the
+/// current time is used for any step not yet recorded.
 pub(super) fn with_timeline(profile: Value, trace: &EntryTrace) -> Value {
     let Value::Map(root) = profile else { return profile };
     let now = trace.proposed.elapsed().as_micros() as u64;

@@ -33,18 +33,18 @@ use crate::shares::quota::{Permit, Quota};
 /// An open explicit transaction.
 pub struct ExplicitTransaction {
     pub settings: Arc<TransactionSettings>,
-    /// The options as the client has sent them. They are sent to the leader if another member leads.
+    /// The client's options, needed for forwarding.
     pub options: TransactionOptions,
     /// The time of BEGIN, in nanoseconds since the epoch.
     pub began_ns: i128,
     pub mode: Mode,
-    /// The databases for which statements have said WAIT.
+    /// The databases named by commands with WAIT.
     pub awaited: Vec<Awaited>,
     /// Whether a command about users or databases has been admitted.
     pub changes_system: bool,
     /// Whether privileges have hidden a part of the graph from one of its statements, if its access mode is READ.
     was_restricted: bool,
-    /// The read scope of its first read, and whether a later one has had another.
+    /// The scope of its first read, and whether a later read had a different one.
     first_scope: Option<ReadScope>,
     has_scope_changed: bool,
     _permit: Permit,
@@ -58,22 +58,21 @@ pub enum Mode {
     /// The access mode is READ. All statements see the same view, which is None before the first one.
     Reading(Option<Arc<Published>>),
     Writing(Writing),
-    /// The database is a composite one.
+    /// On a composite database.
     Composite(Arc<CompositeTransaction>),
 }
 
-/// Where a transaction that may write is open.
+/// The location of a write transaction.
 pub enum Writing {
     /// Nothing has run yet.
     Nowhere,
-    /// In the writer of this node.
+    /// On the local writer.
     Here(HeldTransaction),
-    /// On another member, which leads.
+    /// On a remote leader.
     There(Box<RemoteTransaction>),
-    /// Nowhere any more, because its leader is lost. It can run again when it is certain that it was not
-    /// committed.
+    /// Its leader was lost. It can be replayed once it is known not to have committed.
     Lost(Box<Transcript>),
-    /// It was committed before, under the same key.
+    /// Already committed under the same key.
     Repeated(RepeatedTransaction),
 }
 
@@ -129,7 +128,7 @@ impl ExplicitTransaction {
     }
 }
 
-/// Returns the failure for a client whose transaction could not be finished on another leader either.
+/// Returns the failure for a transaction that could not fail over.
 pub(super) fn lost(given_up: SubmitError<Failure>) -> Failure {
     match given_up {
         SubmitError::Failed(failure) => failure,
@@ -139,7 +138,6 @@ pub(super) fn lost(given_up: SubmitError<Failure>) -> Failure {
 }
 
 impl ClientSession {
-    /// Returns the mode in which a transaction begins.
     pub(super) fn mode_of(&self, settings: &TransactionSettings, options: &TransactionOptions) -> Mode {
         if settings.database.is_composite() {
             return Mode::Composite(self.begin_on_composite(settings, options));
@@ -147,7 +145,7 @@ impl ClientSession {
         if settings.read_only { Mode::Reading(None) } else { Mode::Writing(Writing::Nowhere) }
     }
 
-    /// Makes the open transaction, in which nothing has run yet, one of another database.
+    /// Moves an open transaction that has run no statements to another database.
     pub(super) fn move_transaction(
         &mut self,
         settings: &Arc<TransactionSettings>,
@@ -163,7 +161,7 @@ impl ClientSession {
     }
 
     /// Commits a transaction. Returns the log index for its bookmark. This cannot be interrupted, because a
-    /// client that has sent COMMIT has to be told what became of it.
+    /// client that has sent COMMIT must learn the outcome.
     pub(super) async fn commit_open(
         &mut self,
         mut open: ExplicitTransaction,
@@ -199,7 +197,7 @@ impl ClientSession {
         key: ForwardKey,
     ) -> Result<LogIndex, Failure> {
         match self.place_of_writes(database) {
-            // If this node does not lead, its writer refuses the request.
+            // The writer rejects the request if this node is not the leader.
             Ok(_) | Err(AttemptError::NotDone) => {}
             Err(AttemptError::Final(failure)) => return Err(failure),
             Err(_) => return Err(failures::no_leader()),
@@ -225,7 +223,7 @@ impl ClientSession {
             Mode::Writing(_) => self.write_in_transaction(&mut open, &mut pending).await,
             Mode::Composite(_) => Err(failures::invalid("A composite database has no graph of its own.")),
         };
-        // After a failure the transaction is dropped, which gives up everything that it holds.
+        // After a failure the transaction is dropped, which releases everything that it holds.
         if state.is_ok() {
             self.open = Some(open);
         }
@@ -342,7 +340,7 @@ impl ClientSession {
     }
 }
 
-/// Commits a transaction in the writer of this node.
+/// Commits a transaction on the local writer.
 async fn commit_here(
     database: &SessionDatabase,
     held: &mut HeldTransaction,
@@ -363,7 +361,7 @@ async fn commit_here(
     }
 }
 
-/// Turns the answer of the writer into a result, and keeps the transaction, which comes back with it.
+/// Converts the writer's response into a result and stores the returned transaction.
 fn stepped(
     open: &mut ExplicitTransaction,
     pending: &Pending,
@@ -432,7 +430,7 @@ impl submit::Transaction for OpenTransaction<'_> {
                     Err(self.session.attempt_error(node, error))
                 }
             },
-            // The transaction has run again on this node, which leads now.
+            // The transaction was replayed locally because this node became leader.
             Mode::Writing(Writing::Here(mut held)) => {
                 Ok(commit_here(&self.open.settings.database, &mut held, None).await?)
             }

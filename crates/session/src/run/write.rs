@@ -1,5 +1,5 @@
-//! Runs auto-commit writes in the writer of this node, or forwards them to the leader. `samyama_replica::submit` decides
-//! what happens when the leader is lost.
+//! Runs auto-commit writes on the local writer, or forwards them to the leader. `samyama_replica::submit`
+//! decides what happens when the leader is lost.
 
 use samyama_api::Failure;
 use samyama_exec::Counters;
@@ -19,12 +19,12 @@ use crate::forward::ForwardConnection;
 /// Where a write runs.
 enum Started {
     Here(Box<Running>),
-    /// The leader is asked with the first PULL.
+    /// The request is sent with the first PULL.
     There(Box<ForwardConnection>),
 }
 
 impl ClientSession {
-    /// Runs an auto-commit write, on the next leader if one is lost.
+    /// Runs an auto-commit write, retrying across leader changes.
     pub(super) async fn write(&mut self, mut pending: Pending) -> Result<ResultState, Failure> {
         loop {
             let asked = pending.admitted.settings.database.raft.leader_now();
@@ -38,8 +38,7 @@ impl ClientSession {
         }
     }
 
-    /// Decides after an attempt without an answer. Returns when the write has to be tried again, or fails
-    /// with what the client is told.
+    /// Handles a failed attempt. Returns `Ok` to retry, or the failure to report.
     pub(super) async fn again(
         &self,
         pending: &mut Pending,
@@ -47,8 +46,7 @@ impl ClientSession {
         attempt_error: AttemptError<Failure>,
     ) -> Result<(), Failure> {
         let locator = LeaderLocator { session: self, database: &pending.admitted.settings.database };
-        // The future is boxed, because few writes come here and it would make the future of every write
-        // large.
+        // Boxed so that this rare path does not enlarge every write's future.
         let decided = Box::pin(submit::again(&locator, &mut pending.submission, asked, attempt_error)).await;
         decided.map_err(|given_up| match given_up {
             SubmitError::Failed(failure) => failure,
@@ -58,12 +56,11 @@ impl ClientSession {
         })
     }
 
-    /// Tries once to get the write done by the node that leads now.
+    /// Attempts the write once on the current leader.
     async fn attempt(&mut self, pending: &mut Pending) -> Result<Started, AttemptError<Failure>> {
         if let Some(submitted) = pending.submitted.take() {
             let reply = submitted.await.unwrap_or(Reply::Refused(Refusal::Unknown));
-            // If the writer refused it because of the statement before it, it is tried again like any other
-            // write.
+            // If it was rejected because of its predecessor, retry it like any other write.
             if !matches!(reply, Reply::Refused(Refusal::Behind)) {
                 return self.replied(pending, reply).await;
             }
@@ -92,7 +89,7 @@ impl ClientSession {
             }
             Err(error) => return Err(error),
         };
-        // Rows that the client has received from a leader that is lost are not sent again.
+        // Do not resend rows that the client received from a previous leader.
         if pending.seen.count > 0
             && !running.rows.skip(pending.seen, self.dialect(), running.settings.database.memory.for_output())
         {
@@ -101,7 +98,7 @@ impl ClientSession {
         Ok(Started::Here(Box::new(running)))
     }
 
-    /// Sends the write to another member. The answer comes with the first PULL.
+    /// Sends the write to another member. The response arrives with the first PULL.
     async fn forward_write(
         &self,
         node: MemberId,
@@ -117,8 +114,7 @@ impl ClientSession {
         Ok(Started::There(Box::new(forward)))
     }
 
-    /// Makes the result of a statement that the writer has run. First makes sure that this node led when it
-    /// ran.
+    /// Builds the result of a local write after confirming that this node was the leader when it ran.
     async fn answered(&self, pending: &Pending, answer: Answer) -> Result<Running, AttemptError<Failure>> {
         let database = &pending.admitted.settings.database;
         let index = match (database.confirm(&answer).await, self.pipeline.submitted()) {
@@ -143,8 +139,7 @@ impl ClientSession {
         Ok(pending.written(result, index, leader))
     }
 
-    /// Makes the result of a statement that was done before under the same key: the client gets the first
-    /// answer again.
+    /// Replays the stored result of a statement that already ran under the same key.
     fn repeated(&self, pending: &Pending, applied: &AppliedTransaction) -> Result<Running, Failure> {
         let mut answers = super::repeated::answers(applied)?;
         let digest = super::statement::digest(&pending.admitted);

@@ -1,12 +1,11 @@
-//! Slows those who guess passwords.
+//! Rate-limits password guessing.
 //!
-//! After [`FAILURES_MAX`] wrong passwords in a row, a client has to wait for [`PAUSE`] before its next attempt
-//! counts. Failures are counted by user and address, so that nobody can keep a user out by guessing from
-//! elsewhere. The attempts of one address for one user are checked one after the other, so it does not help to
-//! send many at once.
+//! After [`FAILURES_MAX`] consecutive failures, a client is locked out for [`PAUSE`]. Failures are counted
+//! per user and address, so an attacker cannot lock a user out from elsewhere. Attempts for the same pair are
+//! serialized, so parallel guesses do not help.
 //!
-//! Each address has at most one password in the queue for hashing, and so have all addresses together whose last password was
-//! wrong. A right password from elsewhere therefore waits for few hashes, however many are guessed.
+//! Each address gets one slot in the hashing queue, and all addresses whose last attempt failed share a
+//! single slot. A legitimate login therefore waits for only a few hashes, regardless of the guess rate.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -17,17 +16,17 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use samyama_base::fair_queue::network_of;
 
-/// The same numbers as in Neo4j.
+/// These values match Neo4j's.
 const FAILURES_MAX: u32 = 3;
 const PAUSE: Duration = Duration::from_secs(5);
-/// The largest number of users and addresses that are remembered. Those that have to pause are forgotten last.
+/// The maximum number of tracked (user, address) pairs. Locked-out pairs are evicted last.
 const GUESSERS_MAX: usize = 10_000;
 
-/// The hash of a user name, which may be long, with the address that has tried it. No hash stands for all names.
+/// A user name, hashed to bound its size, and a client address. A hash of None covers all names.
 type Guesser = (Option<u64>, Option<IpAddr>);
 type SharedFailures = Arc<tokio::sync::Mutex<Failures>>;
 
-/// The wrong passwords since the last right one.
+/// The failures since the last successful login.
 #[derive(Debug, Default)]
 pub struct Failures {
     count: u32,
@@ -40,7 +39,7 @@ impl Failures {
         self.count < FAILURES_MAX || self.last.is_none_or(|last| now.duration_since(last) >= PAUSE)
     }
 
-    /// Lets the pause count from the end of a check, which may have waited long.
+    /// Restarts the lockout after a check, which may have been queued for a long time.
     pub fn restart_pause(&mut self, now: Instant) {
         self.last = Some(now);
     }
@@ -54,22 +53,23 @@ impl Failures {
     }
 }
 
-/// The wrong passwords that this node has seen lately.
+/// Recent login failures on this node.
 #[derive(Default)]
 pub struct Attempts {
     all: Mutex<HashMap<Guesser, SharedFailures>>,
     names: RandomState,
-    /// Held while a password is hashed for an address whose last one was wrong.
+    /// Held while hashing for an address whose last attempt failed.
     suspects: tokio::sync::Mutex<()>,
 }
 
 impl Attempts {
-    /// Returns the failures for a user from an address. Whoever holds the lock may check a password.
+    /// Returns the failures for a user and address. The lock must be held while checking a password.
     pub fn of(&self, user: &Arc<str>, address: Option<SocketAddr>) -> SharedFailures {
         self.entry((Some(self.names.hash_one(user)), network_of(address)))
     }
 
-    /// Waits for the turn of an address, and runs `hashing`. `is_right` tells from its result whether the password was right.
+    /// Runs `hashing` in the address's queue slot. `is_right` determines from its result whether the password
+    /// matched.
     pub async fn in_turn<T>(
         &self,
         address: Option<SocketAddr>,

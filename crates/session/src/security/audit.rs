@@ -1,8 +1,8 @@
-//! The audit log: who has logged on, who was refused, and who has changed users, privileges or the cluster.
+//! The audit log of logins, rejections, and changes to users, privileges or the cluster.
 //!
-//! Each event is one line of JSON. Passwords are never written. Lines have a limited length, and of a flood from one source only
-//! the beginning is written and the rest is counted. A long flood can still push old lines out, so changes of accounts also go to
-//! a second file, which is never rotated.
+//! Each event is one line of JSON, and passwords are never written. Lines are bounded in length and
+//! rate-limited per source, with suppressed events counted. A sustained flood can still rotate old lines out,
+//! so account changes also go to a second file that is never rotated.
 
 use std::collections::HashMap;
 use std::io;
@@ -21,25 +21,24 @@ use serde::Serialize;
 use super::audit_file::AuditFile;
 
 const NAME_BYTES_MAX: usize = 256;
-/// The longest statement, or reason for a refusal.
+/// The maximum length of a statement or rejection reason.
 const TEXT_BYTES_MAX: usize = 512;
-/// The limits below hold for each such interval.
+/// The window for the rate limits below.
 const INTERVAL: Duration = Duration::from_secs(10);
-/// The lines for one kind of event and one user.
+/// The limit per event kind and user.
 const USER_LINES_MAX: u64 = 1_000;
-/// The lines for the failed logons of one address.
+/// The limit on failed logins per address.
 const ADDRESS_LINES_MAX: u64 = 100;
 /// With this many sources, further addresses count as one.
 const SOURCES_MAX: usize = 64;
 
-/// Something that is written into the audit log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Event {
     LoggedOn,
-    /// A client was refused before it had proved who it is.
+    /// A client failed to authenticate.
     LogonFailed,
-    /// A request of a user was refused.
+    /// An authenticated request was denied.
     Forbidden,
     /// Users, roles or privileges were changed.
     AccountsChanged,
@@ -47,10 +46,10 @@ pub enum Event {
     Administration,
 }
 
-/// Who has caused an event.
+/// The originator of an event.
 #[derive(Clone, Copy, Serialize)]
 pub struct Actor<'a> {
-    /// The user who has logged on, or has tried to.
+    /// The authenticated or claimed user name.
     user: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     impersonated: Option<&'a str>,
@@ -77,7 +76,7 @@ pub struct AuditedChange {
     pub statement: Arc<str>,
     /// The command and the values of its fields, which neither parameters nor comments can hide.
     pub fields: serde_json::Value,
-    /// Whether it is about who may do what, so that it must survive the rotation of the file.
+    /// Whether it affects access control and must survive log rotation.
     pub is_permanent: bool,
 }
 
@@ -94,7 +93,7 @@ struct Line<'a> {
     change: Option<&'a serde_json::Value>,
 }
 
-/// Whose lines are limited together.
+/// The rate-limiting key.
 #[derive(PartialEq, Eq, Hash)]
 enum EventSource {
     Address(Option<IpAddr>),
@@ -114,7 +113,7 @@ pub struct Audit {
     file: Option<Arc<AuditFile>>,
     /// The number of events in this interval.
     counts: Mutex<HashMap<EventSource, u64>>,
-    /// Limits how often the node's own log mentions refusals.
+    /// Rate-limits rejection messages in the server log.
     refusals: LogThrottle,
 }
 
@@ -132,7 +131,7 @@ impl Audit {
         })
     }
 
-    /// Writes down an event. `what` says more about it.
+    /// Records an event, with details in `what`.
     pub fn note(&self, event: Event, actor: Actor<'_>, what: &str) {
         if event == Event::Administration || self.count(event, actor) {
             self.write(event, actor, what, None);
@@ -154,7 +153,7 @@ impl Audit {
         source.lines_max() >= *counts.entry(source).and_modify(|count| *count += 1).or_insert(1)
     }
 
-    /// Writes the counts of floods and rotates the file, until the runtime ends.
+    /// Reports suppressed events and rotates the file, until the runtime ends.
     pub async fn maintain(&self) {
         loop {
             tokio::time::sleep(INTERVAL).await;
@@ -197,7 +196,7 @@ impl Audit {
         file.append(encoded, change.is_some_and(|change| change.is_permanent));
     }
 
-    /// Writes an event into the node's own log. There, a line for each connection would hide the others.
+    /// Writes an event to the server log, where a line per connection would drown out other messages.
     fn to_log(&self, line: &Line<'_>) {
         let Line { event, actor: Actor { user, impersonated, client }, what, change, .. } = *line;
         let change = change.map(ToString::to_string);

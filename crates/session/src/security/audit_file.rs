@@ -1,4 +1,4 @@
-//! The files of the audit log. All I/O after the start runs on the thread of a [`LogQueue`].
+//! The files of the audit log. All I/O after startup runs on the thread of a [`LogQueue`].
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};

@@ -1,7 +1,7 @@
-//! This node's copy of the users and privileges, and for how long it may be trusted.
+//! The lease that bounds the staleness of this node's users and privileges.
 //!
-//! The node holds a lease on its copy of `system`. It renews the lease by asking for a read index and applying the log up to it.
-//! The lease counts from the question, so no revocation that is older than `security.staleness_max_ms` is missing.
+//! The node renews its lease on `system` by requesting a read index and applying the log up to it. The lease
+//! starts at the request, so every revocation older than `security.staleness_max_ms` is in effect.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,15 +17,15 @@ use crate::failures;
 
 const RENEWAL_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
-/// What decisions about users rest on.
+/// The state that authorization decisions are based on.
 pub struct Authority {
     pub(super) catalog: Arc<SharedCatalog>,
-    /// `Auto` only if nothing but a first administrator can switch authentication on.
+    /// `Auto` only if authentication still depends on creating the first administrator.
     pub(super) authentication: Authentication,
     system: Arc<Database>,
     staleness_max: Duration,
     began: Instant,
-    /// When the lease ends, counted from `began`. A node that starts has none.
+    /// The lease expiry, relative to `began`. A starting node has no lease.
     lease_end_ms: AtomicU64,
 }
 
@@ -48,15 +48,15 @@ impl Authority {
         }
     }
 
-    /// Returns whether clients have to log on. With `auto` that begins with the first user who may create users, because
-    /// nobody could go on if there were only others.
+    /// Returns whether clients must log in. With `auto`, this starts once a user who can create users exists;
+    /// any earlier, the cluster could not be administered.
     pub(super) fn requires_logon(&self, catalog: &SystemCatalog) -> bool {
         self.authentication == Authentication::On
             || self.authentication == Authentication::Auto && catalog.has_administrator
     }
 
     /// # Errors
-    /// The lease has ended.
+    /// The lease has expired.
     pub fn check_lease(&self) -> Result<(), Failure> {
         let is_valid = (self.began.elapsed().as_millis() as u64) < self.lease_end_ms.load(Ordering::Acquire);
         if is_valid || self.system.read_index_now().is_some() {

@@ -1,4 +1,4 @@
-//! Slows addresses whose connections come to nothing: they speak no known protocol, or do not log on.
+//! Throttles addresses whose connections fail the protocol handshake or never log in.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use samyama_raft::network::Rejections;
 
-/// How long a connection waits for each one from its address that came to nothing lately.
+/// The delay per recent failed connection from the same address.
 const WAIT_EACH: Duration = Duration::from_millis(2);
 const WAIT_MAX: Duration = Duration::from_millis(200);
 
-/// The addresses whose connections came to nothing lately.
+/// The addresses with recent failed connections.
 pub struct ConnectionThrottle(Mutex<Rejections>);
 
 impl Default for ConnectionThrottle {
@@ -20,7 +20,7 @@ impl Default for ConnectionThrottle {
 }
 
 impl ConnectionThrottle {
-    /// Notes that a connection from this address came to nothing, or that a password was wrong.
+    /// Records a failed connection or wrong password.
     pub fn note(&self, address: Option<SocketAddr>) {
         if let Some(address) = address {
             self.0.lock().record(address.ip(), Instant::now());

@@ -1,4 +1,4 @@
-//! Who a session is, and what its user may do at present.
+//! A session's identity and current privileges.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,11 +14,9 @@ use super::Authority;
 use super::principal::Principal;
 use crate::failures;
 
-/// Who a session is.
 pub struct Identity {
     subject: Subject,
-    /// The last decision. Each session has its own, with its own [`Rights`]: cores that count references to the
-    /// same value wait for each other.
+    /// The cached decision. Each session has its own [`Rights`] to avoid contention on reference counts.
     last: Mutex<Option<Arc<Decision>>>,
 }
 
@@ -26,7 +24,7 @@ pub struct Identity {
 struct Subject {
     authority: Arc<Authority>,
     principal: Principal,
-    /// Whether a member forwards for the client.
+    /// Whether the session was forwarded by another member.
     is_forwarded: bool,
 }
 
@@ -54,16 +52,16 @@ impl Identity {
         &self.subject.principal
     }
 
-    /// Whether a member forwards for the client. What it sends was checked there before.
+    /// Returns whether the session was forwarded by another member, which already checked its requests.
     pub fn is_forwarded(&self) -> bool {
         self.subject.is_forwarded
     }
 
-    /// Checks that the client need not log on again. A member that forwards passes, because it must be able to ask what became
-    /// of a commit. Its statements are checked like all others.
+    /// Checks that the login is still valid. A forwarding member always passes, because it must be able to
+    /// resolve commits; its statements are still authorized as usual.
     ///
     /// # Errors
-    /// The token has expired, or the user is gone.
+    /// The token expired or the user was removed.
     pub fn check_logon(&self) -> Result<(), Failure> {
         let Some(user) = self.principal().user().filter(|_| !self.is_forwarded()) else { return Ok(()) };
         self.subject.check_token()?;
@@ -77,7 +75,7 @@ impl Identity {
     /// Returns what the session may do in a database. Every user may use `system`.
     ///
     /// # Errors
-    /// The client has to log on, its user is gone or may not use the database, or this node cannot tell.
+    /// The client must log in, its user was removed or lacks access, or the lease has expired.
     pub fn security_context(
         &self,
         database: &Arc<str>,
@@ -105,7 +103,7 @@ impl Identity {
     /// Returns what the session may do to a database from `system`, such as to stop it. The caller checks the lease.
     ///
     /// # Errors
-    /// The client has to log on, or its user is gone.
+    /// The client must log in, or its user was removed.
     pub fn administration_context(&self, database: &Arc<str>) -> Result<SecurityContext, Failure> {
         let mut decision = self.subject.decide(database, None)?;
         decision.context.is_on_system = true;
@@ -123,7 +121,7 @@ impl Subject {
         }
     }
 
-    /// Checks what can end while the catalog stays the same.
+    /// Checks time-based expiry, which is independent of catalog changes.
     fn check_times(&self) -> Result<(), Failure> {
         self.check_token()?;
         self.principal.user().map_or(Ok(()), |_| self.authority.check_lease())
@@ -149,7 +147,7 @@ impl Subject {
     ) -> Result<SecurityContext, Failure> {
         let own = match &self.principal {
             Principal::Program => without_user(database),
-            // A member that forwards without a name has decided that its clients need none.
+            // A member that forwards anonymously has determined that authentication is not required.
             Principal::Claimed(_) if self.is_forwarded || !self.authority.requires_logon(catalog) => {
                 without_user(database)
             }
@@ -162,7 +160,7 @@ impl Subject {
         let requirement = Requirement { action: Action::Impersonate, name: Arc::clone(other) };
         let is_allowed = !own.must_change_password && own.demand(&requirement).is_ok();
         let of_other = is_allowed.then(|| of_user(catalog, other, None, database)).flatten();
-        // The answer is the same if there is no such user, so that nobody can find out who exists.
+        // An unknown user gets the same error, which prevents user enumeration.
         let of_other = of_other.ok_or_else(|| failures::cannot_impersonate(other))?;
         Ok(SecurityContext { must_change_password: false, ..of_other })
     }
@@ -173,13 +171,13 @@ impl Decision {
         SecurityContext { authorization: Some(Arc::<Self>::clone(self)), ..self.context.clone() }
     }
 
-    /// Checks that a catalog gives the same user at least the same rights.
+    /// Checks that a catalog gives the same user at least the same privileges.
     fn check_against(&self, catalog: &SystemCatalog) -> Result<(), Failure> {
         if catalog.version == self.catalog_version {
             return Ok(());
         }
         let (before, now) = match self.subject.context(catalog, &self.database, self.impersonated.as_ref()) {
-            // Authentication was switched on. The next attempt logs on with what the client has sent.
+            // Authentication was enabled. The retry logs in with the client's original credentials.
             Err(_) if self.subject.principal.user().is_none() => return Err(failures::rights_changed()),
             now => (&self.context, now?),
         };
@@ -224,7 +222,7 @@ pub fn may_access(catalog: &SystemCatalog, user: &SecurityContext, database: &st
         .is_some_and(|rights| rights.allow(&Action::Access.into()))
 }
 
-/// Returns what a user may do in a database. Returns None if the user may not log on any more.
+/// Returns a user's security context for a database, or None if the user can no longer log in.
 fn of_user(
     catalog: &SystemCatalog,
     name: &Arc<str>,
@@ -237,7 +235,7 @@ fn of_user(
         authorization: None,
         rights: Some(Arc::new(catalog.rights(name, token.map(Arc::as_ref), database)?)),
         external: token.cloned(),
-        // Nobody needs a password who has a token.
+        // Token users do not need a password.
         must_change_password: token.is_none() && catalog.users.get(name)?.must_change_password,
         is_on_system: database == SYSTEM,
         was_restricted: false,
@@ -245,7 +243,7 @@ fn of_user(
     })
 }
 
-/// Returns the context of a client who need not log on. It allows everything, except to see the graph of `system`.
+/// Returns the context used without authentication. It allows everything except reading the `system` graph.
 fn without_user(database: &str) -> SecurityContext {
     use Action::{DatabaseActions, DbmsActions, StartDatabase, StopDatabase, TransactionManagement};
     let granted =

@@ -1,4 +1,4 @@
-//! Checks names and passwords, or tokens, and decides whether clients need them.
+//! Password and token authentication.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,25 +16,25 @@ use super::{Actor, Audit, Authority, ConnectionThrottle, Event, HashingFailed, P
 use crate::database::Database;
 use crate::failures;
 
-/// The authentication scheme of a member that forwards for a client whose name it has checked. Only members may use
-/// it. The credentials are the [`Logon`] as JSON.
+/// The scheme that a member uses to forward for an authenticated client. Restricted to members. The
+/// credentials are the [`Logon`] as JSON.
 pub const FORWARDED: &str = "samyama-forwarded";
 
-/// How long a node that does not know a password asks the other members whether the user was changed.
+/// How long to try catching up with `system` after a password mismatch.
 pub const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How long a client that logs on waits for the first user to be created.
+/// How long a login waits for the initial user to be created.
 const FIRST_USER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Where an attempt to log on comes from.
+/// The source of a login attempt.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LogonOrigin {
     pub address: Option<SocketAddr>,
-    /// Whether another member forwards for the client.
+    /// Whether the session was forwarded by another member.
     pub is_forwarded: bool,
 }
 
-/// What all sessions and HTTP requests of a node need to know who their clients are.
+/// Authentication state shared by a node's sessions and HTTP requests.
 pub struct Security {
     pub authority: Arc<Authority>,
     pub passwords: Arc<Passwords>,
@@ -63,7 +63,7 @@ impl Security {
         })
     }
 
-    /// Returns whether clients have to log on.
+    /// Returns whether clients must log in.
     pub fn requires_logon(&self) -> bool {
         self.authority.requires_logon(&self.authority.catalog.load())
     }
@@ -80,23 +80,24 @@ impl Security {
         );
     }
 
-    /// Returns whether the node needs a first user, because nobody could log on without one.
+    /// Returns whether an initial user must be created before anyone can log in.
     pub fn needs_first_user(&self) -> bool {
         self.authority.authentication == Authentication::On
     }
 
-    /// Finds out who a client is. The caller checks the lease.
+    /// Authenticates a client. The caller checks the lease.
     ///
     /// # Errors
-    /// The name, the password or the token is wrong, or there were too many attempts. The answer does not tell
-    /// whether there is such a user.
+    /// The credentials are invalid or there were too many attempts. The error does not reveal whether the
+    /// user exists.
     pub async fn log_on(&self, auth: &Auth, client: LogonOrigin) -> Result<Principal, Failure> {
         let name = auth.principal.clone().unwrap_or_default();
         let requires_logon = self.requires_logon();
         match auth.scheme.as_ref() {
             FORWARDED if client.is_forwarded => return forwarded_user(auth),
             "none" | "" if client.is_forwarded => return Ok(Principal::Claimed(name)),
-            // Credentials are accepted without authentication, because some tools always send them.
+            // Credentials are accepted even if authentication is disabled, because some tools always send
+            // them.
             "none" | "basic" | "bearer" | "" if !requires_logon => return Ok(Principal::Claimed(name)),
             "basic" => self.wait_for_users().await,
             "bearer" if let Some(tokens) = &self.tokens => {
@@ -134,7 +135,7 @@ impl Security {
             failure
         })?;
         let may_log_on = || self.authority.catalog.load().roles_of(&user.name, Some(&user)).is_some();
-        // The user may have got a role on another node a moment ago.
+        // A role may have just been granted on another node.
         let is_welcome = may_log_on() || (self.authority.catch_up(CATCH_UP_TIMEOUT).await && may_log_on());
         if !is_welcome {
             let why = "the user is suspended, or has no role in the database or through oidc.group_roles";
@@ -147,13 +148,13 @@ impl Security {
         Ok(Principal::User(Arc::new(Logon::new(&self.authority.catalog.load(), name, Some(token)))))
     }
 
-    /// Writes a refused logon into the audit log, and returns its failure.
+    /// Audits a failed login and returns its failure.
     pub fn refused(&self, name: &str, client: LogonOrigin, failure: Failure) -> Failure {
         self.audit.note(Event::LogonFailed, Actor::new(name, client.address), &failure.message);
         failure
     }
 
-    /// Checks the password of a user. Returns the stored hash to which it belongs.
+    /// Verifies a user's password and returns the matching stored hash.
     ///
     /// # Errors
     /// The password is wrong, there is no such user, or there were too many attempts.
@@ -165,18 +166,19 @@ impl Security {
     ) -> Result<Arc<str>, Failure> {
         let failures = self.attempts.of(name, client.address);
         let mut failures = failures.lock().await;
-        // The limit comes first. Otherwise a guesser could try any number of passwords against those that are
-        // remembered, and would know the right one by the only answer that is no refusal.
+        // Check the rate limit first. Otherwise an attacker could test unlimited guesses against the password
+        // cache.
         if !failures.may_try(Instant::now()) {
             return Err(failures::too_many_attempts());
         }
         let mut stored = stored_hash(&self.authority.catalog.load(), name);
-        // This leaves the count of failures as it is, so that a busy client does not give new attempts to a guesser
-        // who shares its address.
+        // Do not reset the failure count, or a busy client would grant new attempts to an attacker at the
+        // same address.
         if let Some(stored) = stored.clone().filter(|stored| self.passwords.is_remembered(password, stored)) {
             return Ok(stored);
         }
-        // The attempt counts before it is checked. A guesser could otherwise leave whenever the answer does not come at once.
+        // Count the attempt first. Otherwise an attacker could disconnect whenever the response is not
+        // immediate.
         failures.note(false, Instant::now());
         let mut matches = self.verify(password, stored.as_ref(), client).await;
         if !matches && self.authority.catch_up(CATCH_UP_TIMEOUT).await {
@@ -201,7 +203,7 @@ impl Security {
             .await
     }
 
-    /// Returns the hash of a new password, when it is the turn of the client's address.
+    /// Hashes a new password in the queue slot of the client's address.
     ///
     /// # Errors
     /// The hash could not be computed.
@@ -210,7 +212,7 @@ impl Security {
     }
 }
 
-/// Returns the user for whom another member forwards.
+/// Returns the user asserted by a forwarding member.
 fn forwarded_user(auth: &Auth) -> Result<Principal, Failure> {
     let logon = serde_json::from_str(auth.credentials.as_deref().unwrap_or_default());
     logon
@@ -218,7 +220,7 @@ fn forwarded_user(auth: &Auth) -> Result<Principal, Failure> {
         .map_err(|error| failures::invalid(format!("The forwarded user cannot be read: {error}.")))
 }
 
-/// Returns the stored hash of a user who may log on with a password.
+/// Returns the stored hash of a user who may log in with a password.
 fn stored_hash(catalog: &SystemCatalog, name: &str) -> Option<Arc<str>> {
     catalog.users.get(name).filter(|user| !user.is_suspended)?.password.clone()
 }

@@ -1,27 +1,26 @@
-//! Decides who a client is, and what a statement may do on behalf of its user.
+//! Authentication and authorization.
 //!
-//! Users, roles and privileges are nodes of the database `system` (`samyama_replica::catalog`), so every
-//! member has the same ones. This module reads them, and never keeps a list of its own.
+//! Users, roles and privileges are stored in the replicated `system` database (`samyama_replica::catalog`).
+//! This module reads them and keeps no separate copy.
 //!
 //! # From a connection to a statement
 //!
-//! 1. LOGON and HTTP requests bring a name and a password. [`Security::log_on`] (`logon.rs`) checks them against
-//!    the stored hash. `passwords.rs` computes the hashes on a thread of its own, and `attempts.rs` and
-//!    `connection_throttle.rs` slow those who guess. Or they bring a token, which `oidc` checks. The result is a
+//! 1. LOGON and HTTP requests carry a password or a token. [`Security::log_on`] (`logon.rs`) verifies a
+//!    password against the stored hash, and `oidc` verifies a token. `passwords.rs` hashes on dedicated
+//!    threads, and `attempts.rs` and `connection_throttle.rs` rate-limit guessing. The result is a
 //!    [`Principal`](crate::security::principal::Principal).
-//! 2. Before each statement, the session asks its [`Identity`] (`identity.rs`) on whose behalf the statement runs.
-//!    The answer is a `SecurityContext`. It is worked out again when a user, role or privilege has
-//!    changed, so a change holds from the next statement on, also for open connections.
-//! 3. `crate::admit` checks what the plan requires. `samyama_replica::engine` hides from the statement what its
-//!    user may not see, and refuses the changes that the user may not make.
-//! 4. The engine checks the decision of step 2 again when the statement starts and when its transaction commits. No decision
-//!    holds longer than the lease of this node on its copy of `system` (`authority.rs`).
+//! 2. Before each statement, the session gets a `SecurityContext` from its [`Identity`] (`identity.rs`). It
+//!    is recomputed when a user, role or privilege changes, so changes apply from the next statement, even on
+//!    open connections.
+//! 3. `crate::admit` checks the plan's required privileges. `samyama_replica::engine` hides data that the
+//!    user may not read and rejects unauthorized writes.
+//! 4. The engine revalidates step 2 when the statement starts and at commit. No decision outlives this node's
+//!    lease on `system` (`authority.rs`).
 //!
-//! A member that forwards a statement sends what its client has proved.
-//! The leader does steps 2 to 4 again for that user. It believes the member, because members prove who they
-//! are to each other.
+//! A forwarding member sends its client's authenticated identity, and the leader repeats steps 2 to 4 for
+//! that user. The leader trusts the member because peers authenticate each other.
 //!
-//! `audit.rs` writes down who did what.
+//! `audit.rs` records who did what.
 
 mod attempts;
 mod audit;

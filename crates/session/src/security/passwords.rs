@@ -1,11 +1,10 @@
 //! Hashes passwords, and checks them against stored hashes.
 //!
-//! A hash is made slow on purpose, so that nobody can try many passwords if the hashes are stolen. With the
-//! parameters here it takes 20 to 50 ms of a core. Threads with a low priority compute the hashes, so that
-//! somebody who sends thousands of wrong passwords does not take the processor from other clients.
+//! Hashing is deliberately slow (20 to 50 ms of CPU) to resist offline attacks. It runs on low-priority
+//! threads so that a flood of wrong passwords cannot starve other clients.
 //!
-//! Drivers open many connections with the same password. So a password that was right is remembered for a short
-//! time, under a quick hash with a key that only this process knows.
+//! Drivers open many connections with the same password, so successful checks are cached briefly under a fast
+//! hash with a per-process secret key.
 
 use std::collections::HashMap;
 use std::io;
@@ -20,22 +19,22 @@ use rand::RngExt;
 use samyama_base::panics;
 use tokio::sync::oneshot;
 
-/// The memory, passes and lanes of a new hash. OWASP recommends these as the least for argon2id.
+/// The memory, passes and lanes of a new hash. OWASP recommends these as the minimum for argon2id.
 const COSTS: Costs = Costs { memory_kib: 19 * 1024, passes: 2, lanes: 1 };
-/// The costs of the hash under which a right password is remembered. It takes some microseconds.
+/// The costs of the cache key hash, which takes a few microseconds.
 const QUICK_COSTS: Costs = Costs { memory_kib: 8, passes: 1, lanes: 1 };
-/// A stored hash with higher costs is refused. An administrator can store any hash, and checking one must not use
-/// up the memory of the node.
+/// A stored hash with higher costs is rejected. An administrator can store any hash, and checking one must
+/// not exhaust the node's memory.
 const MEMORY_KIB_MAX: u32 = 64 * 1024;
 const PASSES_MAX: u32 = 10;
 const SALT_BYTES: usize = 16;
 const HASH_BYTES: usize = 32;
-/// How long a right password is remembered.
+/// How long a verified password is cached.
 const REMEMBERED_FOR: Duration = Duration::from_secs(60);
-/// The largest number of passwords that are remembered.
+/// The capacity of the password cache.
 const REMEMBERED_MAX: usize = 10_000;
-/// The nice value of the threads. With 3, such a thread gets half the time of a normal one when all cores are busy. With a much
-/// lower priority, the long reads of one user would delay a logon by many seconds.
+/// The nice value of the threads. With 3, such a thread gets half the time of a normal one when all cores are
+/// busy. With a much lower priority, the long reads of one user would delay a login by many seconds.
 #[cfg(target_os = "linux")]
 const NICENESS: i32 = 3;
 
@@ -46,7 +45,7 @@ struct Costs {
     lanes: u32,
 }
 
-/// A stored hash, as its text says it: `$argon2id$v=19$m=19456,t=2,p=1$SALT$HASH` (the PHC format).
+/// A hash parsed from the PHC format: `$argon2id$v=19$m=19456,t=2,p=1$SALT$HASH`.
 #[derive(Debug, PartialEq, Eq)]
 struct Stored {
     costs: Costs,
@@ -76,7 +75,7 @@ impl Stored {
     }
 }
 
-/// Computes a hash of `bytes` bytes. `key` makes it different for everybody who does not know the key.
+/// Computes a hash of length `bytes`, using `key` as the secret.
 fn compute(
     password: &[u8],
     salt: &[u8],
@@ -97,8 +96,8 @@ fn hash_now(password: &str) -> Result<Arc<str>, argon2::Error> {
     Ok(Stored { costs: COSTS, salt, hash }.to_text().into())
 }
 
-/// Returns whether the password belongs to the stored hash. Without a stored hash it does not, and finding that
-/// out takes as long as for a user who exists.
+/// Returns whether the password matches the stored hash. Without a hash it returns false, but takes as long
+/// as for an existing user.
 fn verify_now(password: &str, stored: Option<&str>) -> bool {
     let known = stored.and_then(Stored::parse);
     let is_known = known.is_some();
@@ -108,7 +107,7 @@ fn verify_now(password: &str, stored: Option<&str>) -> bool {
         hash: vec![0; HASH_BYTES],
     });
     let Ok(found) = compute(password.as_bytes(), &salt, &[], costs, hash.len()) else { return false };
-    // All bytes are compared, so that the time does not tell how many of them are right.
+    // Compare in constant time.
     let differences = found.iter().zip(&hash).fold(0, |sum, (one, other)| sum | (one ^ other));
     is_known && differences == 0
 }
@@ -120,8 +119,8 @@ pub struct Passwords {
     work: mpsc::Sender<HashJob>,
     /// The key of the hashes in `remembered`.
     key: [u8; 32],
-    /// Until when a password is remembered, by a hash of the password and the stored hash to which it belongs. When
-    /// a user gets another password, the stored hash is another one, and the old password is not found any more.
+    /// Cache expiry times, keyed by a hash of the password and the stored hash. A password change replaces
+    /// the stored hash and so invalidates the entry.
     remembered: Mutex<HashMap<Vec<u8>, Instant>>,
 }
 
@@ -131,7 +130,7 @@ pub struct Passwords {
 pub struct HashingFailed(String);
 
 impl Passwords {
-    /// Starts the threads. They end when the returned value is dropped.
+    /// Starts the threads. They exit when the returned value is dropped.
     pub fn start() -> io::Result<Arc<Self>> {
         let (work, waiting) = mpsc::channel::<HashJob>();
         let waiting = Arc::new(Mutex::new(waiting));
@@ -154,7 +153,7 @@ impl Passwords {
     async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         let (sender, receiver) = oneshot::channel();
         let work = move || {
-            // A client that has gone away needs no answer.
+            // Skip the work if the client disconnected.
             if !sender.is_closed() {
                 drop(sender.send(work()));
             }
@@ -175,17 +174,16 @@ impl Passwords {
         }
     }
 
-    /// Returns whether the password was found to belong to the stored hash a short time ago. This takes some
-    /// microseconds.
+    /// Returns whether the password was recently verified against this hash. Takes a few microseconds.
     pub fn is_remembered(&self, password: &str, stored: &str) -> bool {
         let Some(cache_key) = self.cache_key(password, stored) else { return false };
         self.remembered.lock().get(&cache_key).is_some_and(|until| Instant::now() < *until)
     }
 
-    /// Returns whether the password belongs to the stored hash. For None it never does.
+    /// Returns whether the password matches the stored hash. Always false for None.
     ///
-    /// A right password is remembered even if the client has stopped waiting. On a busy machine a check can take
-    /// longer than a client waits, and that client would otherwise never get in.
+    /// A match is cached even if the client has stopped waiting. On a busy machine a check can take longer
+    /// than a client waits, and that client would otherwise never get in.
     pub async fn verify(self: &Arc<Self>, password: &Arc<str>, stored: Option<&Arc<str>>) -> bool {
         let (this, password, stored) = (Arc::clone(self), Arc::clone(password), stored.cloned());
         self.run(move || this.check_and_remember(&password, stored.as_deref())).await.unwrap_or(false)
@@ -206,15 +204,14 @@ impl Passwords {
         matches
     }
 
-    /// Returns the quick hash under which a password is remembered together with the stored hash.
+    /// Returns the cache key for a password and stored hash.
     fn cache_key(&self, password: &str, stored: &str) -> Option<Vec<u8>> {
         compute(password.as_bytes(), stored.as_bytes(), &self.key, QUICK_COSTS, HASH_BYTES).ok()
     }
 }
 
-/// Lowers the priority of this thread.
 fn lower_priority() {
-    // On other systems this would concern the whole process.
+    // On other systems this would affect the whole process.
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::process::nice(NICENESS) {
         tracing::debug!(%error, "could not lower the priority of the password hashing thread");
@@ -236,7 +233,7 @@ mod tests {
         assert!(passwords.verify(&right, Some(&stored)).await && passwords.is_remembered(&right, &stored));
         assert!(!passwords.is_remembered(&wrong, &stored));
         assert!(!passwords.verify(&right, None).await);
-        // The answer would be true if the bytes that stand for a missing hash were compared.
+        // This would succeed if the placeholder for a missing hash were compared.
         assert!(!passwords.verify(&right, Some(&"no hash".into())).await);
     }
 

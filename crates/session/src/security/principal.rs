@@ -1,4 +1,4 @@
-//! Who a client is.
+//! Client identities.
 
 use std::sync::Arc;
 
@@ -7,26 +7,25 @@ use samyama_graph::Rights;
 use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 use serde::{Deserialize, Serialize};
 
-/// Who a client is, as far as this node knows.
+/// A client's identity.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Principal {
-    /// Nobody has logged on.
+    /// Not logged in.
     #[default]
     Nobody,
-    /// The program in which the database is embedded. It may do everything.
+    /// The embedding application, which has all privileges.
     Program,
-    /// A client that did not have to prove who it is, because authentication is off. The name is what the client
-    /// says, and may be empty.
+    /// A client accepted while authentication is disabled. The name is unverified and may be empty.
     Claimed(Arc<str>),
-    /// A user who has proved it, to this node or to the member that forwards.
+    /// A user authenticated by this node or a forwarding member.
     User(Arc<Logon>),
 }
 
-/// What a client has proved with a password or a token.
+/// An identity established by a password or token.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Logon {
     pub name: Arc<str>,
-    /// The id and the session epoch that the user had then. None if only an identity provider knows the user.
+    /// The user id and session epoch at login. None for a user known only to the identity provider.
     account: Option<(Arc<str>, u64)>,
     pub token: Option<TokenClaims>,
 }
@@ -48,7 +47,8 @@ impl Logon {
         self.token.as_ref().map(|token| &token.user)
     }
 
-    /// Returns whether the name still stands for the user who logged on, and that user was not suspended or renamed since.
+    /// Returns whether the name still refers to the same user, who has not been suspended or renamed since
+    /// login.
     pub fn is_current(&self, catalog: &SystemCatalog) -> bool {
         match (catalog.users.get(&self.name), &self.account) {
             (Some(user), Some((id, epoch))) => user.id == *id && user.session_epoch == *epoch,
@@ -73,7 +73,8 @@ impl Principal {
         }
     }
 
-    /// Returns the rights of the user on `system`, which are none if the user is gone. Returns None if there is no user.
+    /// Returns the user's privileges on `system`, which are empty for a removed user. Returns None if there
+    /// is no user.
     pub fn system_rights(&self, catalog: &SystemCatalog) -> Option<Rights> {
         let user = self.user()?;
         Some(catalog.rights_or_empty(&user.name, user.external().map(Arc::as_ref), SYSTEM))

@@ -1,14 +1,14 @@
-//! Shortens the text of a statement for logs and listings, and leaves out what may be a password.
+//! Truncates statements and redacts possible passwords for logs and listings.
 
 use std::sync::Arc;
 
-/// Stands for the password in the text of a command.
+/// Replaces the password in the text of a command.
 pub const MASK: &str = "'******'";
-/// The longest part of a text that is shown.
+/// The maximum displayed length.
 const TEXT_BYTES_MAX: usize = 2_000;
 
-/// Returns what may be shown of a statement that was admitted. A command has no password any more, but a string or a comment
-/// can contain another command.
+/// Redacts an admitted statement. A command's own password is already masked, but a string or comment may
+/// contain another command.
 pub fn of_admitted(query: &str) -> String {
     let beginning = &query[..query.floor_char_boundary(TEXT_BYTES_MAX)];
     let secret = [password_position(beginning), url_password_position(query)].into_iter().flatten().min();
@@ -16,13 +16,13 @@ pub fn of_admitted(query: &str) -> String {
     if shown.len() < query.len() { format!("{shown}…") } else { shown.into() }
 }
 
-/// Returns as much of a statement as [`of_admitted`] can show, so that an idle transaction does not keep a long text.
+/// Returns as much of a statement as [`of_admitted`] can show, so that an idle transaction does not retain a
+/// long query.
 pub fn retained(query: &Arc<str>) -> Arc<str> {
     if query.len() <= TEXT_BYTES_MAX { Arc::clone(query) } else { of_admitted(query).into() }
 }
 
-/// Returns what may be shown of a statement that was refused: its first word. After a typing mistake, anything else may be a
-/// password.
+/// Redacts a rejected statement to its first word. After a typo, anything else could be a password.
 pub fn of_refused(query: &str) -> String {
     let first =
         query.split_whitespace().next().filter(|word| word.len() < query.trim().len()).unwrap_or_default();

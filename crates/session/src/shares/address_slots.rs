@@ -1,7 +1,7 @@
-//! Limits the connections of clients who are known only by their address.
+//! Limits unauthenticated connections by address.
 //!
-//! A new connection is never refused, because it may be an administrator's. If there are too many, the oldest connection of the
-//! address with the most is closed instead.
+//! A new connection is never rejected, because it may be an administrator's. If there are too many, the
+//! oldest connection of the address with the most is closed instead.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -24,7 +24,7 @@ pub struct AddressSlots(Mutex<SlotsByAddress>);
 struct SlotsByAddress {
     arrivals: u64,
     count: u64,
-    /// The connections of each address, by the number of their arrival. No list is empty.
+    /// The connections of each address, in arrival order. No entry is empty.
     open: HashMap<Option<IpAddr>, BTreeMap<u64, Arc<Notify>>>,
     /// Evicted connections that may still be open.
     closing: Vec<Weak<Notify>>,
@@ -64,7 +64,7 @@ impl SlotsByAddress {
     }
 }
 
-/// The place of one connection. Dropping it gives the place back.
+/// A connection slot, released on drop.
 pub struct AddressSlot {
     slots: Arc<AddressSlots>,
     address: Option<IpAddr>,
@@ -75,7 +75,7 @@ pub struct AddressSlot {
 }
 
 impl AddressSlots {
-    /// Gives a place to a new connection, and closes another one if there are `capacity` already.
+    /// Assigns a slot to a new connection, evicting another if `capacity` is reached.
     pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>, capacity: u64) -> AddressSlot {
         let mut state = self.0.lock();
         state.arrivals += 1;
@@ -86,7 +86,7 @@ impl AddressSlots {
 }
 
 impl AddressSlot {
-    /// Returns how the client is scheduled until it has logged on.
+    /// Returns the client's scheduling class before login.
     pub fn class(&self) -> ClientClass {
         ClientClass::Anonymous(self.address)
     }
@@ -112,12 +112,12 @@ impl AddressSlot {
         self.closing.notify_one();
     }
 
-    /// Takes a place again after [`AddressSlot::release`].
+    /// Reacquires a slot after [`AddressSlot::release`].
     pub fn reacquire(&self, capacity: u64) {
         self.slots.0.lock().insert(self.address, self.number, &self.closing, capacity);
     }
 
-    /// Gives the place back while the connection stays open.
+    /// Releases the slot while the connection stays open.
     pub fn release(&self) {
         self.slots.0.lock().remove(self.address, self.number);
     }

@@ -1,4 +1,4 @@
-//! The Bolt connections of a node. A connection counts for its address until its client has logged on, and then for its user.
+//! A node's Bolt connections. Each counts against its address until login and against its user afterward.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,11 +18,10 @@ use super::quota::{Permit, Quota};
 use super::tenant::Tenant;
 use crate::limits::LOGON_RESERVE;
 
-/// Counters of Bolt connections.
 #[derive(Default)]
 pub struct ConnectionMetrics {
     pub open: AtomicU64,
-    /// How many may be open.
+    /// The connection limit.
     pub most: AtomicU64,
     pub accepted: AtomicU64,
     pub refused: AtomicU64,
@@ -35,12 +34,12 @@ pub struct Connections {
     metrics: Arc<ConnectionMetrics>,
     logging_on: Arc<AddressSlots>,
     logged_on: Arc<Quota>,
-    /// Says what limits the number of connections.
+    /// Describes what limits the number of connections.
     why_full: &'static str,
     refusals: LogThrottle,
 }
 
-/// One connection. Dropping it gives back all that it holds.
+/// A connection. Dropping it releases its resources.
 pub struct ClientConnection {
     all: Arc<Connections>,
     pub slot: AddressSlot,
@@ -116,12 +115,12 @@ impl ClientConnection {
         if held.permit.is_some() { held.memory.class() } else { self.slot.class() }
     }
 
-    /// Returns whether the user was dropped, suspended or renamed since the logon.
+    /// Returns whether the user was dropped, suspended or renamed since login.
     pub fn is_revoked(&self) -> bool {
         (self.held.lock().is_revoked)()
     }
 
-    /// Lets a task be isolated after a logon, before it handles what the client has sent ahead.
+    /// Lets the task be isolated after login, before it handles pipelined requests.
     pub async fn yield_if_limited(&self) {
         if self.class() == ClientClass::Ordinary {
             tokio::task::yield_now().await;
@@ -144,16 +143,16 @@ impl ClientConnection {
         self.slot.unless_closed(isolation.supervise(move || connection.class(), task)).await
     }
 
-    /// Returns memory for encoding results. It is charged to whoever is logged on at the time.
+    /// Returns memory for encoding results. It is charged to the current user.
     pub fn output_memory(self: &Arc<Self>) -> OutputMemory {
         let connection = Arc::clone(self);
         OutputMemory::new(move |bytes| connection.held.lock().memory.reserve(bytes).ok())
     }
 
-    /// Counts the connection for the client who has logged on.
+    /// Assigns the connection to its authenticated user.
     ///
     /// # Errors
-    /// The node or the user has too many connections, or no memory for what the client has sent ahead.
+    /// The node or the user has too many connections, or no memory for pipelined requests.
     pub fn assign(
         &self,
         tenant: &Arc<Tenant>,

@@ -1,4 +1,4 @@
-//! Keeps the tasks of ordinary users from starving administrators, logons and the node's own tasks
+//! Keeps the tasks of ordinary users from starving administrators, logins and the node's own tasks
 //! (`docs/architecture/resource_limits.md`).
 //!
 //! A watchdog detects stalls of the serving runtime. For a while after one, those tasks run on a second runtime.
@@ -24,10 +24,10 @@ const PERIOD: Duration = Duration::from_millis(50);
 /// Isolation lasts this long after the last stall of either runtime.
 const PERIODS_ISOLATED: u32 = 40;
 
-/// For whom a task works at the moment.
+/// The kind of client that a task is currently serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientClass {
-    /// Not logged on, from this network.
+    /// Unauthenticated, from this network.
     Anonymous(Option<IpAddr>),
     Ordinary,
     /// Also any client of a node without authentication.
@@ -42,7 +42,8 @@ pub struct Isolation {
     period: AtomicUsize,
     /// The running polls, by the parity of the period in which they began.
     running: [Sharded; 2],
-    /// The turns of anonymous tasks during isolation. They may be those of administrators, so they stay on `serving`.
+    /// Schedules anonymous tasks during isolation. They may belong to administrators, so they stay on
+    /// `serving`.
     anonymous: FairQueue,
 }
 
@@ -94,7 +95,7 @@ impl Isolation {
         })
     }
 
-    /// Returns a task for `serving` that does the work of a client. Dropping it ends that work without waiting for a turn.
+    /// Returns a task for `serving` that does the work of a client. Dropping it cancels the work immediately.
     pub async fn supervise(
         self: Arc<Self>,
         class: impl Fn() -> ClientClass + Send + Sync + 'static,
@@ -117,7 +118,7 @@ impl Isolation {
         self.serving.spawn(Arc::clone(self).supervise(class, Box::pin(future)))
     }
 
-    /// Runs a task to its end, or returns it as soon as it belongs on the other runtime.
+    /// Runs a task to completion, or returns it as soon as it belongs on the other runtime.
     async fn run(self: Arc<Self>, mut task: ClientTask, is_isolated: bool) -> Option<ClientTask> {
         loop {
             let class = self.is_active.load(Ordering::Relaxed).then(&task.class);

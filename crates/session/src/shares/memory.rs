@@ -1,7 +1,7 @@
-//! The memory of a node as one session may use it.
+//! Per-session memory accounting.
 //!
-//! Shares are taken of the memory below the point at which graphs may no longer grow, so that one tenant cannot stop the writes
-//! of the others.
+//! Shares apply to the memory below the graph growth threshold, so that one tenant cannot block the others'
+//! writes.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -16,19 +16,20 @@ use super::isolation::ClientClass;
 use super::quota::Permit;
 use super::tenant::Tenant;
 
-/// What a session holds is rounded down to a multiple of this, so that small statements write no shared counter.
+/// Session usage is rounded down to a multiple of this, so that small statements avoid a contended counter.
 const STEP_BYTES: usize = 64 << 10;
 /// A compilation that needs no more than this reserves nothing. Only a few run at a time.
 const COMPILE_BYTES_FREE: usize = 1 << 20;
 /// An administrator may hold this much beyond the limit, to inspect and repair a full node.
 const ADMINISTRATOR_RESERVE_BYTES: u64 = 8 << 20;
-/// A large graph leaves this much more, because its snapshots need memory while they are written.
+/// Extra headroom that a large graph must leave for writing its snapshots.
 const SNAPSHOT_MARGIN_BYTES: u64 = 32 << 20;
-/// The part of the limit by which small graphs may pass the threshold for growth.
+/// The percentage of the limit by which small graphs may exceed the growth threshold.
 const SMALL_GRAPHS_PERCENT: u64 = 6;
-/// The part by which the overwrites of a database without a share may pass it.
+/// The same allowance for overwrites in a database without a share.
 const OVERWRITES_PERCENT: u64 = 2;
-/// Shares are taken of at least this part of the limit, so that a tenant can still read and delete when the graphs are full.
+/// Shares apply to at least this percentage of the limit, so that a tenant can still read and delete when the
+/// graphs are full.
 const AVAILABLE_PERCENT_MIN: u64 = 5;
 
 /// The memory of one session on one database.
@@ -39,14 +40,14 @@ pub struct TenantMemory {
     charged: Mutex<usize>,
 }
 
-/// Memory that a session keeps between requests, such as parameters, rows and uncommitted changes. It is in use already, and the
-/// node measures it, so it only counts towards the shares. Dropping the charge ends that.
+/// Memory that a session keeps between requests, such as parameters, rows and uncommitted changes. It is in
+/// use already, and the node measures it, so it only counts towards the shares. Released on drop.
 pub struct Charge {
     memory: Arc<TenantMemory>,
     bytes: usize,
 }
 
-/// Counts rows on their way to a client until it is dropped.
+/// Accounts for unsent rows until dropped.
 pub struct Unsent {
     _reservation: Reservation,
     shares: Arc<Shares>,
@@ -77,13 +78,13 @@ impl TenantMemory {
         self.try_charge(bytes).ok_or_else(|| self.rejection())
     }
 
-    /// Does the same as [`TenantMemory::charge`] for memory that the caller can do without.
+    /// Like [`TenantMemory::charge`], for optional memory.
     pub fn try_charge(self: &Arc<Self>, bytes: usize) -> Option<Charge> {
         let (charge, has_grown) = self.add_charge(bytes);
         (!has_grown || self.add_usage(0)).then_some(charge)
     }
 
-    /// Charges memory that cannot be refused, because it has the result of a committed write.
+    /// Charges unconditionally, for the result of a committed write.
     pub fn charge_anyway(self: &Arc<Self>, bytes: usize) -> Charge {
         self.add_charge(bytes).0
     }
@@ -96,7 +97,7 @@ impl TenantMemory {
         Ok(Unsent { _reservation, shares: Arc::clone(&self.shares), bytes })
     }
 
-    /// Returns the user, if that one is held to a share.
+    /// Returns the user if a share limits it.
     pub fn limited_user(&self) -> Option<&Arc<str>> {
         Some(&self.tenant.user.as_ref().filter(|_| !self.tenant.is_administrator)?.name)
     }
@@ -104,7 +105,8 @@ impl TenantMemory {
     /// Waits for the tenant's turn at the planner, and reserves the memory of a compilation.
     ///
     /// # Errors
-    /// The text is long, and that memory is not left. Short texts always pass, so that a full node can be repaired.
+    /// There is not enough memory for a long query. Short queries always succeed, so that a full node can be
+    /// repaired.
     pub async fn reserve_compilation(
         self: &Arc<Self>,
         bytes: usize,
@@ -122,7 +124,7 @@ impl TenantMemory {
     }
 
     /// # Errors
-    /// The node has not that much left, or the tenant would hold more than its share.
+    /// The node is out of memory, or the tenant would exceed its share.
     pub fn reserve(self: &Arc<Self>, bytes: usize) -> Result<Reservation, ExecError> {
         Reservation::new(Arc::<Self>::clone(self), bytes)
     }
@@ -156,7 +158,8 @@ impl TenantMemory {
         fits
     }
 
-    /// Returns how far a graph of this size may pass the threshold of the node. Only small ones beside others may.
+    /// Returns how far a graph of this size may exceed the node's threshold. Only small graphs on a shared
+    /// node may.
     fn reserve_for(&self, graph_bytes: u64) -> u64 {
         let has_share = self.tenant.database.as_ref().is_some_and(|database| database.percent < 100);
         if has_share {
@@ -166,8 +169,8 @@ impl TenantMemory {
         }
     }
 
-    /// Returns whether the node has passed the threshold for growth only because of other tenants. Their memory is estimated, so
-    /// their shares cannot rule that out.
+    /// Returns whether the node exceeds the growth threshold only because of other tenants. Their memory is
+    /// estimated, so their shares cannot rule that out.
     fn may_pass_threshold(&self, Growth { graph, statement_bytes, .. }: Growth<'_>) -> bool {
         let Shares { memory, memory_usage, .. } = &*self.shares;
         let excess = (statement_bytes as u64).saturating_sub_signed(memory.headroom());
@@ -179,7 +182,7 @@ impl TenantMemory {
             && memory.figures().used_bytes + (statement_bytes as u64) < memory.bytes_max
     }
 
-    /// Returns the limit that the graph would pass, if there is one.
+    /// Returns the limit that the graph would exceed, if any.
     fn exceeded_size_limit(&self, growth: Growth<'_>) -> Option<String> {
         let (database, Shares { settings, memory, memory_usage, .. }) =
             (self.tenant.database.as_ref()?, &*self.shares);
@@ -196,7 +199,7 @@ impl TenantMemory {
         let headroom = memory.headroom() - (size / 4).min(SNAPSHOT_MARGIN_BYTES).cast_signed();
         let fits =
             |held: u64| size + next <= database.share_of((size + held).saturating_add_signed(headroom));
-        // What statements hold is given back soon, and must not stop a graph.
+        // Statement memory is short-lived and must not block graph growth.
         (!fits(0) && !fits(memory_usage.lock().total + self.reserve_for(size))).then(|| {
             format!(
                 "{} % of the memory not used by other databases (see the `shares` settings)",

@@ -1,11 +1,13 @@
-//! Divides what a node has among its users and databases, so that none of them can take all of it.
+//! Shares a node's resources fairly among its users and databases.
 //!
-//! One rule serves all resources: a user or a database may hold a percentage of what the others leave. With 75 % and 1,000
-//! transactions, the first user can open 750 and the second 188. This is the dynamic threshold of Choudhury and Hahne (1998) for
-//! the shared buffers of switches. It needs no list of tenants, and takes nothing back.
+//! One rule serves all resources: a user or a database may hold a percentage of what the others leave. With
+//! 75 % and 1,000 transactions, the first user can open 750 and the second 188. This is the dynamic threshold
+//! of Choudhury and Hahne (1998) for the shared buffers of switches. It needs no list of tenants, and never
+//! preempts.
 //!
-//! `quota.rs` applies the rule to things that are counted, `memory.rs` to memory, and `connections.rs` to clients. Processor
-//! time cannot be held, so `processor.rs` limits its rate. `docs/architecture/resource_limits.md` has the reasons.
+//! `quota.rs` applies the rule to countable resources, `memory.rs` to memory, and `connections.rs` to
+//! clients. CPU time is rate-limited by `processor.rs`. See `docs/architecture/resource_limits.md` for the
+//! rationale.
 
 pub mod address_slots;
 pub mod connections;
@@ -32,7 +34,7 @@ use crate::limits::{
 };
 use crate::memory::MemoryManager;
 
-/// The resources of a node, with who holds how much of each.
+/// A node's resources and their usage by tenant.
 pub struct Shares {
     settings: SharesSection,
     /// The open explicit transactions.
@@ -41,12 +43,12 @@ pub struct Shares {
     pub read_threads: Arc<Quota>,
     /// The threads of statements on composite databases, which mostly wait for other statements.
     pub composites: Arc<Quota>,
-    /// The threads that wait until their clients read on.
+    /// Threads blocked on slow clients.
     pub streams_waiting: Arc<Quota>,
-    /// The texts that users have handed to the planner.
+    /// Queries submitted to the planner.
     pub compilations: Arc<Quota>,
     pub spill_bytes: Arc<Quota>,
-    /// The size of the rows that were made for clients and have not been sent yet.
+    /// The size of the rows produced but not yet sent.
     pub unsent_bytes: AtomicUsize,
     python_calls: Arc<Quota>,
     pub isolation: Arc<Isolation>,
@@ -75,7 +77,8 @@ impl Shares {
         })
     }
 
-    /// Returns who pays for what a client does in a database. `rights` are those of its user on `system`, if it has one.
+    /// Returns the tenant charged for a client's work in a database. `rights` holds the user's privileges on
+    /// `system`, if there is a user.
     pub fn tenant(&self, catalog: &SystemCatalog, rights: Option<&Rights>, database: &str) -> Arc<Tenant> {
         let settings = &self.settings;
         let has_others = catalog.standard_databases().nth(1).is_some();

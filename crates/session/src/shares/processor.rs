@@ -1,8 +1,8 @@
-//! Limits the rate at which the statements of one user take processor time while other users are active.
+//! Rate-limits a user's CPU time while other users are active.
 //!
-//! Each user has a virtual clock (the generic cell rate algorithm). Used time moves it forward, and the user's statements pause
-//! while it is ahead of the real one: long ones at their checkpoints, and short ones before they start. Nothing is measured
-//! while a user is alone.
+//! Each user has a virtual clock (the generic cell rate algorithm). CPU usage advances it, and the user's
+//! statements pause while it is ahead of the real one: long ones at their checkpoints, and short ones before
+//! they start. Nothing is measured while only one user is active.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -20,17 +20,18 @@ use super::tenant::Tenant;
 
 /// A user is active for this long after running something.
 const ACTIVE_MS: u64 = 100;
-/// How often a user's activity is written where all cores read it.
+/// How often a user's activity is published to shared state.
 const ACTIVITY_INTERVAL_MS: u64 = 20;
 /// A long statement is charged at this interval.
 const TIME_SLICE: Duration = Duration::from_millis(1);
-/// A new statement starts at once unless the clock is further ahead, so that short ones do not wait for the user's long ones.
+/// A new statement starts immediately unless the clock is further ahead, so that short ones do not wait for
+/// the user's long ones.
 const BURST: Duration = Duration::from_millis(50);
-/// A user is not held back for longer than this by time that is used already.
+/// The maximum delay that past usage can cause.
 const DEBT_MAX: Duration = Duration::from_secs(2);
 
 thread_local! {
-    /// When this thread was last charged, and its processor time then. None while nothing is measured.
+    /// When this thread was last charged, and its CPU time at that point. None while metering is off.
     static CHARGED: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) };
 }
 
@@ -52,7 +53,7 @@ struct UserClock {
 }
 
 struct ClockTimes {
-    /// The moment by which the user's share covers all time used so far.
+    /// The time by which the user's share covers all time used so far.
     paid_at: Instant,
     /// The earliest start of the next statement that has to wait.
     next_start: Instant,
@@ -84,7 +85,7 @@ impl Processor {
         })
     }
 
-    /// Notes that a user is active. Returns whether another one is too.
+    /// Records a user's activity. Returns whether another user is also active.
     fn note_activity(&self, clock: &Arc<UserClock>, now: Instant) -> bool {
         let now_ms = now.duration_since(self.began).as_millis() as u64;
         if now_ms >= clock.active_at_ms.load(Ordering::Relaxed) + ACTIVITY_INTERVAL_MS {
@@ -100,11 +101,11 @@ impl Processor {
     }
 }
 
-/// The processor as one session may use it.
+/// A session's CPU scheduler.
 pub struct TenantScheduler {
     shares: Arc<Shares>,
     tenant: Arc<Tenant>,
-    /// None if nobody has to log on.
+    /// None if authentication is disabled.
     clock: Option<Arc<UserClock>>,
     /// 100 means no limit.
     percent: u32,
@@ -124,8 +125,8 @@ impl TenantScheduler {
         })
     }
 
-    /// Returns when a new statement may start, or None if it may at once. Waiting statements get different times, because the
-    /// clock only moves after they have run.
+    /// Returns when a new statement may start, or None if it need not wait. Waiting statements are staggered,
+    /// because the clock only moves after they have run.
     pub fn start_time(&self) -> Option<Instant> {
         let clock = self.clock.as_ref().filter(|_| self.percent < 100)?;
         let now = Instant::now();
@@ -137,7 +138,7 @@ impl TenantScheduler {
         })
     }
 
-    /// Notes that the user is active. Returns the time if the user is limited now.
+    /// Records activity. Returns the current time if the user is being throttled.
     fn limited_now(&self) -> Option<Instant> {
         let (clock, now) = (self.clock.as_ref()?, Instant::now());
         (self.shares.processor.note_activity(clock, now) && self.percent < 100).then_some(now)
@@ -169,7 +170,7 @@ impl Scheduler for TenantScheduler {
     fn checkpoint(&self) -> Duration {
         match (self.limited_now(), CHARGED.get()) {
             (None, _) => CHARGED.set(None),
-            // A write passes several threads, and none of them should wait for the end of this slice.
+            // A write passes through several threads, and none of them should wait for the end of this slice.
             (Some(now), Some((since, _))) if now < since + TIME_SLICE => std::thread::yield_now(),
             (Some(now), _) => {
                 let pause = self.charge(now);

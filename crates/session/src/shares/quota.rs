@@ -1,4 +1,4 @@
-//! A semaphore that keeps each tenant within its share, and serves waiting tenants in turns.
+//! A semaphore that keeps each tenant within its share, and serves waiting tenants fairly.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use super::tenant::{Tenant, Usage};
 use crate::limits::ADMINISTRATOR_RESERVE;
 
-/// A resource of which there is a fixed amount.
+/// A resource with a fixed capacity.
 pub struct Quota {
     pub capacity: u64,
     state: Mutex<QuotaState>,
@@ -21,7 +21,7 @@ struct QuotaState {
     waiting: Vec<(Arc<Tenant>, oneshot::Sender<Permit>)>,
 }
 
-/// A part of a [`Quota`]. Dropping it gives the part back.
+/// A portion of a [`Quota`], released on drop.
 pub struct Permit {
     quota: Arc<Quota>,
     tenant: Arc<Tenant>,
@@ -37,13 +37,13 @@ impl Quota {
         self.state.lock().usage.total
     }
 
-    /// Returns None if that much is not left, or is more than the tenant's share.
+    /// Returns None if the amount is unavailable or exceeds the tenant's share.
     pub fn try_acquire(self: &Arc<Self>, tenant: &Arc<Tenant>, amount: u64) -> Option<Permit> {
         let usage = &mut self.state.lock().usage;
         self.fits(usage, tenant, amount).then(|| self.grant(usage, tenant, amount))
     }
 
-    /// Waits for one unit. Of the tenants that wait, the one that holds least is served first.
+    /// Waits for one unit. The waiting tenant with the lowest usage is served first.
     pub async fn acquire(self: &Arc<Self>, tenant: &Arc<Tenant>) -> Permit {
         let receiver = {
             let mut state = self.state.lock();
@@ -69,7 +69,7 @@ impl Quota {
         Permit { quota: Arc::clone(self), tenant: Arc::clone(tenant), amount }
     }
 
-    /// Returns the position of the waiter whose turn it is.
+    /// Returns the position of the next waiter to serve.
     fn next_waiter(&self, QuotaState { usage, waiting }: &QuotaState) -> Option<usize> {
         let possible = waiting
             .iter()
@@ -87,7 +87,7 @@ impl Drop for Permit {
             let (tenant, sender) = state.waiting.remove(at);
             granted.push((sender, self.quota.grant(&mut state.usage, &tenant, 1)));
         }
-        // A permit that nobody waits for any more is dropped, which takes the lock.
+        // Dropping an abandoned permit takes the lock.
         drop(state);
         granted.into_iter().for_each(|(sender, permit)| drop(sender.send(permit)));
     }

@@ -1,4 +1,4 @@
-//! Who pays for a resource, and how much each has.
+//! Tenants and their resource usage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ pub struct Holder {
 }
 
 impl Holder {
-    /// Returns the share of what the others leave, rounded up so that a newcomer gets the last one.
+    /// Returns the share of what the others leave, rounded up so that a newcomer gets the last unit.
     pub(super) fn share_of(&self, available: u64) -> u64 {
         match self.percent {
             100 => u64::MAX,
@@ -21,14 +21,15 @@ impl Holder {
     }
 }
 
-/// A user on a database. Both pay for what a statement holds. The default has only the limits of the node.
+/// A user and a database, both charged for a statement's resources. The default is subject only to node
+/// limits.
 #[derive(Debug, Default)]
 pub struct Tenant {
-    /// None if nobody has to log on.
+    /// None if authentication is disabled.
     pub user: Option<Holder>,
     /// None for `system`, and for connections.
     pub database: Option<Holder>,
-    /// An administrator is counted, and is not held to a share.
+    /// An administrator's usage is tracked but not limited by a share.
     pub is_administrator: bool,
 }
 
@@ -59,7 +60,7 @@ impl Tenant {
 #[derive(Default)]
 pub(super) struct Usage {
     pub total: u64,
-    /// By user, and by database. Who holds nothing has no entry.
+    /// Usage by user and by database. Zero entries are removed.
     by_holder: [BTreeMap<Arc<str>, u64>; 2],
 }
 
@@ -79,8 +80,8 @@ impl Usage {
         }
     }
 
-    /// Returns whether a tenant stays within its shares with `more`. `available` says what the others leave to somebody who
-    /// holds a given amount.
+    /// Returns whether a tenant can take `more` within its shares. `available` maps a holder's usage to the
+    /// amount that the others leave it.
     pub fn allows(&self, tenant: &Tenant, more: u64, available: impl Fn(u64) -> u64) -> bool {
         let fits = |(holder, held): (Option<&Holder>, u64)| {
             holder.is_none_or(|holder| held.saturating_add(more) <= holder.share_of(available(held)))

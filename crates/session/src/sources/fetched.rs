@@ -1,9 +1,8 @@
-//! What a write has read from the web, kept as long as the write may have to run again.
+//! Caches a write's downloads for as long as it may be rerun.
 //!
-//! Nothing may wait for the network on the writer, so a write that reads from the web moves to the pool. If
-//! others change what it rests on, it runs again, and the data has to be
-//! the same as before. So the whole body is first written to a file without a name,
-//! which disappears with the statement.
+//! The writer must never block on the network, so such a write moves to the pool. A conflict makes it rerun,
+//! and it must then see the same data. The whole body is therefore first saved to an anonymous temporary file
+//! that lives as long as the statement.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -16,10 +15,9 @@ use samyama_exec::{Downloads, ExecError, WaitLimits};
 
 use super::unreadable;
 
-/// The number of bytes that are read and written at a time.
 const PIECE_BYTES: usize = 1 << 16;
 
-/// Reads a file that other readers use at the same time.
+/// Reads a file shared with concurrent readers.
 struct Reader {
     file: Arc<File>,
     at: u64,
@@ -33,7 +31,7 @@ impl Read for Reader {
     }
 }
 
-/// Returns the body of a web address from `downloads`. If it is not there yet, `open` supplies it.
+/// Returns a URL's body from `downloads`, calling `open` on a miss.
 pub(super) fn open_once(
     url: &str,
     wait_limits: &WaitLimits,
@@ -47,7 +45,7 @@ pub(super) fn open_once(
     Ok(Box::new(Reader { file, at: 0 }))
 }
 
-/// Reads the whole body of a web address into a file.
+/// Downloads a URL to a file.
 fn download(
     url: &str,
     mut body: impl Read,

@@ -1,4 +1,4 @@
-//! Files that LOAD CSV may read: those below one directory.
+//! LOAD CSV file access, restricted to one directory.
 
 use std::fs::File;
 use std::io::Read;
@@ -8,7 +8,7 @@ use samyama_exec::ExecError;
 
 use super::{percent_decoded, refused, unreadable};
 
-/// The files below one directory. None if no file may be read.
+/// The files under one directory. None disables file access.
 pub struct Files {
     directory: Option<PathBuf>,
 }
@@ -19,7 +19,7 @@ impl Files {
         Self { directory: (!directory.is_empty()).then(|| directory.into()) }
     }
 
-    /// Opens a file. `url` is `file:///name.csv` or a path, and both are meant relative to the directory.
+    /// Opens a file. `url` is `file:///name.csv` or a path, and both are relative to the directory.
     ///
     /// # Errors
     /// The file may not be read, or cannot be opened.
@@ -48,7 +48,7 @@ impl Files {
             return Err(refused(format!("`{url}` is outside load.csv_directory")));
         }
         let unreadable = |error: std::io::Error| unreadable(url, error);
-        // A symbolic link may lead out of the directory, so the file at its end is checked.
+        // A symbolic link may point outside the directory, so check the resolved path.
         let root = directory.canonicalize().map_err(unreadable)?;
         let found = root.join(relative).canonicalize().map_err(unreadable)?;
         if !found.starts_with(&root) {

@@ -1,5 +1,4 @@
-//! What LOAD CSV may read: files below one directory, and the web addresses of a list. Both are off until
-//! they are configured.
+//! LOAD CSV sources: files under one directory and allowlisted URLs. Both are disabled by default.
 
 mod fetched;
 mod files;
@@ -21,13 +20,13 @@ pub use self::web::web_agent;
 pub struct Sources {
     files: Files,
     web: Web,
-    /// The temporary directory as of the start. A host program may change `TMPDIR` later.
+    /// The temporary directory at startup. A host program may change `TMPDIR` later.
     download_directory: PathBuf,
 }
 
 impl Sources {
     /// # Errors
-    /// The configuration has a web address that cannot be understood.
+    /// The configuration contains an invalid URL.
     pub fn new(load: &Load) -> Result<Self, ConfigError> {
         let temporary = std::env::temp_dir();
         let download_directory = path::absolute(&temporary).unwrap_or(temporary);

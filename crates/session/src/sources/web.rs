@@ -1,5 +1,4 @@
-//! Web addresses that LOAD CSV may read: those below an address in `load.csv_web_allowed`, and none if that
-//! list is empty.
+//! LOAD CSV web access, restricted to the URL prefixes in `load.csv_web_allowed`. An empty list disables it.
 //!
 //! The request is a plain GET, without a proxy from the environment, credentials, cookies or compression. A
 //! redirect is followed if the list allows its target. Size and time are limited, and only the bytes that are
@@ -24,8 +23,7 @@ pub struct Web {
     agent: Agent,
 }
 
-/// An address in the form in which it is compared: the port is filled in, the host is in lower case, and
-/// escapes are decoded.
+/// A normalized URL, with an explicit port, a lowercase host and decoded escapes.
 #[derive(Debug)]
 struct Address {
     scheme: String,
@@ -35,7 +33,7 @@ struct Address {
 }
 
 impl Address {
-    /// Parses an address. The error says why it is not one that may be read.
+    /// Parses a URL, or returns why it is unsupported.
     fn of(text: &str) -> Result<Self, &'static str> {
         let uri: Uri = text.parse().map_err(|_| "it is not a valid URL")?;
         let (Some(scheme), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
@@ -51,7 +49,7 @@ impl Address {
             (None, "https") => 443,
             _ => return Err("its scheme is not http or https"),
         };
-        // It is not known how a server reads invalid escapes, or `.` and `..`, so such paths are refused.
+        // Servers interpret invalid escapes, `.` and `..` inconsistently, so such paths are rejected.
         let path = percent_decoded(uri.path()).ok_or("its percent-encoding is not valid UTF-8")?;
         if path.split(['/', '\\']).any(|part| matches!(part, "." | "..")) {
             return Err("its path contains . or .. segments");
@@ -74,8 +72,7 @@ pub fn is_web(url: &str) -> bool {
     scheme.is_some_and(|scheme| ["http", "https"].iter().any(|web| scheme.eq_ignore_ascii_case(web)))
 }
 
-/// Returns the HTTP client with which the node reads from the web. It trusts the authorities that the system
-/// trusts, and follows no redirects by itself.
+/// Returns the node's HTTP client. It uses the system trust store and does not follow redirects.
 pub fn web_agent() -> Agent {
     let tls = TlsConfig::builder().root_certs(RootCerts::PlatformVerifier).build();
     let config = Agent::config_builder()
@@ -92,7 +89,7 @@ pub fn web_agent() -> Agent {
 
 impl Web {
     /// # Errors
-    /// The list has a text that is not a web address.
+    /// The allowlist contains an invalid URL.
     pub fn new(load: &Load) -> Result<Self, ConfigError> {
         let address = |text: &String| {
             Address::of(text).map_err(|why| ConfigError(format!("load.csv_web_allowed: `{text}`: {why}")))
@@ -105,10 +102,10 @@ impl Web {
         })
     }
 
-    /// Starts to read an address. `until` is when the statement's own time is up.
+    /// Opens a URL. `until` is the statement's deadline.
     ///
     /// # Errors
-    /// The address is not allowed, or cannot be read.
+    /// The URL is not allowed, or cannot be read.
     pub fn open(&self, url: &str, until: Option<Instant>) -> Result<Box<dyn Read + Send>, ExecError> {
         let end = Instant::now() + self.timeout;
         let end = until.map_or(end, |until| until.min(end));
@@ -129,10 +126,10 @@ impl Web {
         Err(unreadable(url, format!("more than {CSV_REDIRECTS_MAX} redirects")))
     }
 
-    /// Checks whether an address may be read. `at` is `url`, or the address to which that was redirected.
+    /// Checks a URL against the allowlist. `at` is `url` or its redirect target.
     ///
     /// # Errors
-    /// The address is not below one of the list.
+    /// The URL is not allowed.
     pub fn admit(&self, url: &str, at: &str) -> Result<(), ExecError> {
         if self.allowed.is_empty() {
             return Err(refused(format!(
@@ -184,7 +181,7 @@ impl Web {
     }
 }
 
-/// The body of an answer, up to the size limit.
+/// A size-limited response body.
 struct Bounded {
     reader: BodyReader<'static>,
     left: u64,
@@ -208,8 +205,8 @@ impl Read for Bounded {
     }
 }
 
-/// Returns the URL to which a redirect leads. `location` may be a URL, a URL without its scheme, a path from
-/// the root, a path from here, or a query.
+/// Resolves a redirect. `location` may be an absolute or scheme-relative URL, an absolute or relative path,
+/// or a query string.
 fn redirected(from: &str, location: &str) -> Option<String> {
     let location = location.split('#').next().unwrap_or_default();
     if location.contains("://") && !location.starts_with(['/', '?']) {

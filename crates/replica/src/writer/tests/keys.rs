@@ -1,4 +1,4 @@
-//! Keys: a transaction takes effect once, however often it is sent and whatever happens in between.
+//! A keyed transaction takes effect exactly once across retries and failures.
 
 use super::*;
 use crate::answer;
@@ -45,7 +45,7 @@ fn increment_and_tell(
     }
 }
 
-/// Returns the integer in an answer that is given again, and the digest of its statement.
+/// Returns the integer and statement digest of a replayed result.
 fn told(reply: Reply) -> (i64, u128) {
     let Reply::Repeated(applied) = reply else { panic!("it was done anew") };
     let answers = answer::read(&applied.answers).expect("it is whole");
@@ -96,7 +96,7 @@ async fn an_attempt_whose_leader_was_lost_is_made_again_under_its_key() {
     for committed in [true, false] {
         let bench = Arc::new(Bench::new(1).await);
         bench.next(&[Fortune::Lose]);
-        // The connection of this client is lost, so nobody waits for the answer.
+        // This client disconnects before the response.
         write(&bench, keyed(increment_and_tell(0), forwarded(1), 0)).abort();
         let first = write(&bench, keyed(increment_and_tell(0), forwarded(1), 0));
         bench.until("the proposal to be lost", |log| log.lost.len() == 1).await;
@@ -184,7 +184,7 @@ async fn a_clients_key_is_taken_even_by_what_changes_nothing() {
     let Reply::Repeated(applied) = again else { panic!("it was done anew") };
     assert_eq!(applied.index, index);
     assert_eq!(bench.replica.published().view.node_count(), 1);
-    // A forwarding key is not taken by a statement that changes nothing, because that can as well run again.
+    // A no-op statement does not claim its forwarding key, because it is safe to rerun.
     let before = bench.log.state.lock().committed.len();
     answer(write(&bench, keyed(merge(0), forwarded(1), 0)).await.expect("ends"));
     assert_eq!(bench.log.state.lock().committed.len(), before, "nothing was proposed");

@@ -1,9 +1,9 @@
-//! Entries in parts, and the limit on what is not committed.
+//! Multipart entries and the limit on uncommitted data.
 
 use super::*;
 use crate::limits::{ENTRIES_IN_FLIGHT_MAX, PART_BYTES_MAX, WRITER_WAIT_MAX};
 
-/// Returns a statement that creates nodes which take `parts` records of the log or more.
+/// Returns a statement whose effects span at least `parts` log records.
 fn create_many(parts: usize) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static {
     move |draft| {
         let text = Value::from("x".repeat(10_000));
@@ -79,8 +79,7 @@ async fn a_large_transaction_is_all_or_nothing_whichever_part_fails() {
     }
 }
 
-/// Writes a large transaction, as one auto-commit write or with BEGIN and COMMIT. The error is why it was
-/// refused.
+/// Writes a large transaction, as one auto-commit write or with BEGIN and COMMIT.
 async fn write_large(bench: &Bench, explicit: bool) -> Result<(), Refusal> {
     if explicit {
         let transaction = bench.step(None, create_many(20)).await?;

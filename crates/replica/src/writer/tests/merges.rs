@@ -1,4 +1,4 @@
-//! The turns of large commits. The test plays the pool, so it decides what happens during a rebase.
+//! Ordering of large commits. The test acts as the pool to control what happens during a rebase.
 
 use samyama_graph::{EntityKind, IndexDefinition, IndexKind};
 
@@ -18,7 +18,7 @@ fn create_index(draft: &mut Draft) -> Result<WriteResult, Failed> {
     done(draft, ReadSet::default(), vec![Effect::CreateIndex(index)])
 }
 
-/// Starts a write on the current head. The result runs it, and hands it to the writer for its commit.
+/// Starts a write on the current head. The returned closure runs it and submits it for commit.
 fn start(
     core: &mut Core,
     statement: Arc<Statement>,

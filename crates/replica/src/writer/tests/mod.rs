@@ -1,5 +1,4 @@
-//! Tests of the writer with a real graph and a real state machine, on a log that does what each test tells it
-//! to do.
+//! Writer tests with a real graph and state machine on a scripted log.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -32,20 +31,20 @@ mod overdue;
 mod panics;
 mod statements;
 
-/// What becomes of the next proposal.
+/// The scripted outcome of the next proposal.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Fortune {
     Accept,
-    /// It is appended, and committed when the test says so.
+    /// Appended, and committed when the test releases it.
     Hold,
-    /// It is refused because there is no quorum.
+    /// Rejected for lack of a quorum.
     Refuse,
-    /// It is refused, but the writer hears of that only when the test says so.
+    /// Rejected, but not reported until the test releases it.
     RefuseLate,
     RefuseNotLeader,
-    /// It is refused because the disk is full.
+    /// Rejected because the disk is full.
     RefuseNoRoom,
-    /// It is discarded because applying it has panicked.
+    /// Discarded because applying it panicked.
     RefuseBroken,
     /// The caller panics, and the log does not have the entry.
     Panic,
@@ -55,7 +54,7 @@ enum Fortune {
     Lose,
     /// It is appended, and the node fails before the outcome is known.
     Fail,
-    /// It is committed under another leader than the one that has computed it.
+    /// Committed under a different leader from the one that computed it.
     Fence,
 }
 
@@ -145,20 +144,20 @@ impl ProposalLog for FakeLog {
     }
 }
 
-/// A writer with its log, and what the tests do with them.
+/// A test fixture with a writer and its log.
 struct Bench {
     log: Arc<FakeLog>,
     replica: Arc<ReplicaState>,
     writer: WriterHandle,
 }
 
-/// Longer than anything for which a test waits, unless the test is about this timeout.
+/// Longer than any wait, except in tests of this timeout.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 const LABEL: LabelId = LabelId(0);
 const KEY: KeyId = KeyId(0);
 
 impl Bench {
-    /// Makes a leader in term 1. Its graph has a label, a key, and `nodes` nodes whose key is 0.
+    /// Creates a leader in term 1. Its graph has a label, a key, and `nodes` nodes whose key is 0.
     async fn new(nodes: u64) -> Self {
         Self::with_uncommitted_max(nodes, 1 << 26).await
     }
@@ -196,8 +195,8 @@ impl Bench {
         bench
     }
 
-    /// Begins another term and commits its first entry. If `lost` is true, what the old leader had appended
-    /// is committed before that.
+    /// Starts a new term and commits its first entry. If `lost` is true, the old leader's appended entries
+    /// commit first.
     fn elect(&self, term: u64, lost: Option<bool>) {
         self.log.ready.send_replace(None);
         let mut state = self.log.state.lock();
@@ -226,7 +225,7 @@ impl Bench {
         self.log.state.lock().fortunes.extend(fortunes);
     }
 
-    /// Reports the late refusals, and commits the entries that are held, in order.
+    /// Delivers delayed rejections and commits held entries, in order.
     fn release(&self) {
         let mut state = self.log.state.lock();
         for reply in std::mem::take(&mut state.refused_late) {
@@ -281,7 +280,7 @@ impl Bench {
         integer(&self.replica.published().view, NodeId(node))
     }
 
-    /// Checks that a replica which knows only the log has the same graph, and that the graph is sound.
+    /// Checks that replaying the log yields the same graph and that the graph is consistent.
     fn check_replica(&self) {
         let follower = ReplicaState::new();
         let mut machine = Machine::new(Arc::clone(&follower), false);

@@ -1,24 +1,24 @@
-//! Every way in which a proposal can end, with everything that can become of its entry afterwards.
+//! Covers every combination of proposal result and eventual entry outcome.
 //!
-//! The client has to be told the truth, and may only be told to try again if nothing was committed.
+//! The reported outcome must be accurate, and retryable only if nothing was committed.
 
 use samyama_api::codes;
 
 use super::*;
 use crate::writer::failures::of_refusal;
 
-/// What becomes of the entry after the proposal has ended.
+/// The entry's eventual outcome.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Then {
     /// It is in the log of a later leader.
     Committed,
     /// It is not in the log of a later leader.
     Gone,
-    /// This node hears of no later leader.
+    /// This node never learns of a later leader.
     Silence,
 }
 
-/// What the client of a statement is told.
+/// The outcome reported to the client.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum ClientAnswer {
     Done,
@@ -26,22 +26,20 @@ enum ClientAnswer {
     Failed(&'static str),
 }
 
-/// Returns true if drivers run a transaction again that ends with this code.
 fn is_retried(code: &str) -> bool {
     code.starts_with("Neo.TransientError.") || code.starts_with("Neo.ClientError.Cluster.NotALeader")
 }
 
-/// How a proposal ends, what becomes of its entry, and what the clients of an auto-commit write and of a
-/// COMMIT are told.
+/// Columns: proposal result, eventual outcome, and the responses to an auto-commit write and to a COMMIT.
 const TABLE: [(Fortune, Then, ClientAnswer, ClientAnswer); 20] = [
     (Fortune::Accept, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
-    // Refused before it was appended. The writer runs an auto-commit write again, but a transaction has lost
-    // the graph on which it rests.
+    // Rejected before being appended. An auto-commit write is rerun, but a transaction has lost its base
+    // snapshot.
     (Fortune::Refuse, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
     (Fortune::Refuse, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
     (Fortune::RefuseNotLeader, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
     (Fortune::RefuseNotLeader, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
-    // It would be refused again, so the client is told to wait a little.
+    // It would be rejected again, so the client must back off.
     (
         Fortune::RefuseNoRoom,
         Then::Gone,
@@ -163,7 +161,7 @@ async fn what_the_client_is_told_is_true() {
     }
 }
 
-/// Simulates what becomes of the entry after its proposal.
+/// Simulates the entry's eventual outcome.
 fn after(bench: &Bench, fortune: Fortune, then: Then) {
     match (fortune, then) {
         (Fortune::Accept, _) => {}
@@ -196,7 +194,7 @@ fn code_of(refusal: &Refusal) -> &'static str {
         .unwrap_or("another code")
 }
 
-/// Checks each refusal: if its code makes drivers try again, nothing can have been committed.
+/// A rejection with a retryable code must guarantee that nothing was committed.
 #[test]
 fn no_refusal_that_is_retried_leaves_a_doubt() {
     let all = [
@@ -221,8 +219,7 @@ fn no_refusal_that_is_retried_leaves_a_doubt() {
         Refusal::Unknown,
     ];
     for refusal in &all {
-        // This does not compile when a refusal is missing. A new one has to be added here and to the list
-        // above.
+        // Exhaustive on purpose: add new variants here and to the list above.
         let (may_be_committed, retried) = match refusal {
             Refusal::Unknown => (true, false),
             Refusal::NotLeader
@@ -236,8 +233,8 @@ fn no_refusal_that_is_retried_leaves_a_doubt() {
             | Refusal::KeysFull
             | Refusal::NoRoom(_)
             | Refusal::Behind => (false, true),
-            // Here it is certain as well that nothing was committed. But a limit, a cancellation or a bug
-            // would be met again, and a stale key is only seen by other members.
+            // These also commit nothing, but a limit, cancellation or bug would recur, and only other members
+            // see a stale key.
             Refusal::TimedOut
             | Refusal::Cancelled
             | Refusal::TooLarge { .. }

@@ -1,11 +1,9 @@
-//! A leader that is cut off: its proposals have no outcome as long as that lasts, but its clients are
-//! answered all the same.
+//! A partitioned leader responds to its clients even though its proposals never resolve.
 
 use super::*;
 use crate::limits::{LEADER_WAIT, WRITER_TICK};
 
-/// Returns a bench whose leader has lost its followers, and the client of an increment that was proposed just
-/// now.
+/// Returns a fixture with a partitioned leader, and the client of a newly proposed increment.
 async fn cut_off() -> (Arc<Bench>, tokio::task::JoinHandle<Reply>) {
     let bench = Arc::new(Bench::new(2).await);
     bench.set_default(Fortune::Hold);
@@ -26,8 +24,7 @@ async fn refusal_of(client: tokio::task::JoinHandle<Reply>) -> Refusal {
     }
 }
 
-/// The followers are back. Checks that the writer opens on what has become of its proposals, and that new
-/// writes are done.
+/// After the partition heals, checks that the writer reopens on the resolved state and accepts writes.
 async fn all_is_well(bench: &Bench, counts: (i64, i64)) {
     bench.set_default(Fortune::Accept);
     for node in [0, 1] {
@@ -44,7 +41,7 @@ async fn what_is_not_committed_in_time_is_unknown() {
     assert_eq!(refusal_of(first).await, Refusal::Unknown);
     let waited = began.elapsed();
     assert!(waited <= COMMIT_TIMEOUT + 2 * WRITER_TICK, "{waited:?}");
-    // While the outcome is unknown, no other write runs. But none waits for ever.
+    // No other write runs while the outcome is unknown, but none waits forever.
     let began = tokio::time::Instant::now();
     assert!(matches!(bench.write(increment(1)).await, Reply::Refused(Refusal::NotLeader)));
     let waited = began.elapsed();
@@ -71,8 +68,7 @@ async fn what_was_given_up_may_be_in_the_log_of_a_later_leader() {
     all_is_well(&bench, (1, 0)).await;
 }
 
-/// The proposal still has no outcome, but an entry of a later leader is applied here. So it is known what
-/// became of the transaction.
+/// The proposal is unresolved, but an applied entry from a later leader determines the transaction's outcome.
 #[tokio::test(start_paused = true)]
 async fn what_is_known_by_then_is_told() {
     for is_there in [true, false] {
@@ -91,15 +87,15 @@ async fn what_is_known_by_then_is_told() {
         let told = first.await.expect("ends");
         match is_there {
             true => assert!(answer(told).proven),
-            // The writer would run it again, but nobody leads.
+            // The writer would rerun it, but there is no leader.
             false => assert!(matches!(told, Reply::Refused(Refusal::NotLeader))),
         }
         assert_eq!(bench.counter(0), i64::from(is_there));
     }
 }
 
-/// The outcome of a COMMIT is as unknown as that of a write. A transaction without a COMMIT is certainly not
-/// committed, and its locks are gone.
+/// A COMMIT has an unknown outcome, like a write. A transaction that never sent COMMIT is aborted and its
+/// locks are released.
 #[tokio::test(start_paused = true)]
 async fn open_transactions_end_with_what_they_rest_on() {
     let bench = Arc::new(Bench::new(2).await);
@@ -115,7 +111,7 @@ async fn open_transactions_end_with_what_they_rest_on() {
     all_is_well(&bench, (1, 0)).await;
 }
 
-/// A refusal is certain at once, whatever becomes of the proposals before it.
+/// A rejection is final regardless of earlier proposals.
 #[tokio::test(start_paused = true)]
 async fn a_refusal_does_not_wait_for_what_is_before_it() {
     let (bench, first) = cut_off().await;
@@ -130,8 +126,8 @@ async fn a_refusal_does_not_wait_for_what_is_before_it() {
     all_is_well(&bench, (1, 0)).await;
 }
 
-/// Some parts of a large entry are on their way, but not the last one. An entry takes effect with its last
-/// part, so this one never does.
+/// Some parts of a large entry are in flight, but not the last one. An entry takes effect with its last part,
+/// so this one never does.
 #[tokio::test(start_paused = true)]
 async fn parts_on_their_way_are_given_up_too() {
     let bench = Arc::new(Bench::new(2).await);
@@ -159,8 +155,7 @@ async fn parts_on_their_way_are_given_up_too() {
     all_is_well(&bench, (0, 0)).await;
 }
 
-/// Time in which the whole process was stopped does not count, because the writer could not have heard of an
-/// outcome.
+/// Process pauses do not count, because the writer could not have received an outcome.
 #[test]
 fn time_that_the_writer_did_not_see_does_not_count() {
     use super::super::in_flight::InFlight;

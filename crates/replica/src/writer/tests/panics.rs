@@ -1,5 +1,5 @@
-//! Panics. One in a statement ends only that statement; after one in the writer's own code the writer opens
-//! again. Nobody is told anything untrue.
+//! A statement panic fails only that statement, and the writer reopens after an internal panic. Reported
+//! outcomes stay accurate.
 
 use samyama_api::codes;
 
@@ -12,7 +12,7 @@ fn code_of(reply: Reply) -> &'static str {
     }
 }
 
-/// Panics when half of its work is on the draft.
+/// Panics after partially modifying the draft.
 fn broken(draft: &mut Draft) -> Result<WriteResult, Failed> {
     done(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)])?;
     panic!("on purpose, in a statement")
@@ -86,7 +86,7 @@ async fn a_writer_that_panics_opens_again_and_says_that_it_does_not_know() {
     }
 }
 
-/// The writer panics each time, so nothing can be committed. That must not go on for ever.
+/// The writer panics on every attempt and must eventually stop.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_writer_that_only_panics_gives_up() {
     let bench = Bench::new(1).await;

@@ -1,4 +1,4 @@
-//! Statements and transactions: each takes effect once, in order, and undisturbed by others.
+//! Statements and transactions: each takes effect once, in order, and in isolation.
 
 use super::*;
 
@@ -28,8 +28,8 @@ async fn nothing_leaves_before_what_it_rests_on_is_applied() {
     };
     let write = spawn(Box::new(|draft, _| increment(0)(draft)));
     bench.until("the write to be proposed", |log| log.held.len() == 1).await;
-    // This statement sees the write and changes nothing. Its answer has to wait for the write, and so has
-    // that of the one that fails.
+    // This statement reads the write and changes nothing. Both it and the failing statement must wait for the
+    // write to commit.
     let read = spawn(Box::new(|draft, _| {
         assert_eq!(integer(draft, NodeId(0)), 1, "it runs on the head");
         done(draft, ReadSet::default(), Vec::new())
@@ -50,8 +50,7 @@ async fn nothing_leaves_before_what_it_rests_on_is_applied() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_refused_proposal_takes_those_after_it_along() {
     let bench = Arc::new(Bench::new(1).await);
-    // The log accepts the third although it has refused the second. But the third was computed on a head that
-    // contained the second.
+    // The log rejects the second entry but accepts the third, which was computed on top of the second.
     bench.next(&[Fortune::Hold, Fortune::RefuseLate, Fortune::Accept, Fortune::Refuse]);
     let mut writers = Vec::new();
     for left in [3, 2, 1] {
@@ -70,7 +69,7 @@ async fn a_refused_proposal_takes_those_after_it_along() {
     bench.check_replica();
 }
 
-/// Returns for each statement, in order, whether it has succeeded, or why it was refused.
+/// Returns each statement's success or rejection, in order.
 async fn outcomes(receivers: job::Receivers) -> Vec<Result<bool, Refusal>> {
     let mut all = Vec::new();
     for receiver in receivers {
@@ -107,8 +106,7 @@ async fn what_stands_behind_a_failure_does_not_run() {
     let all = outcomes(bench.writer.run_in_order(statements)).await;
     assert_eq!(all, [Ok(true), Ok(false), Err(Refusal::Behind), Err(Refusal::Behind)]);
     assert_eq!(bench.counter(0), 1, "only what stood before the failure took effect");
-    // A statement that takes too long for the writer has not failed, but the one behind it has to be handed in
-    // again all the same.
+    // A statement that moves to the pool has not failed, but its successor must still be resubmitted.
     let long = timed_statement(Box::new(|draft, budget| match budget {
         Some(_) => Err(failed(ErrorKind::BudgetSpent, "too long")),
         None => increment(0)(draft),
@@ -203,7 +201,7 @@ async fn single_statement_transactions_on_one_counter_take_turns() {
             tokio::spawn(async move {
                 for _ in 0..5 {
                     let transaction = bench.step(None, increment(0)).await.expect("it waits its turn");
-                    // A client needs some time before its COMMIT.
+                    // Simulate client latency before COMMIT.
                     tokio::task::yield_now().await;
                     bench.commit(transaction).await.expect("it holds a lock");
                 }
@@ -248,7 +246,7 @@ async fn auto_commit_statements_respect_locks() {
         let bench = Arc::clone(&bench);
         async move { bench.write(increment(0)).await }
     });
-    // A statement that meets no lock passes.
+    // A statement with no lock conflict proceeds.
     answer(bench.write(create_node(5)).await);
     assert!(!other.is_finished());
     bench.commit(transaction).await.expect("the lock protected it");
@@ -288,7 +286,7 @@ async fn a_transaction_whose_reads_changed_is_told_so() {
         bench.step(Some(transaction), increment(1)).await.err().expect("it rests on an old counter");
     assert!(matches!(refusal, Refusal::Outdated(_)), "{refusal:?}");
     assert_eq!(bench.counter(1), 0, "nothing of it is left");
-    // What the transaction has not read may change.
+    // Data that the transaction has not read may change.
     let transaction = bench.step(None, look).await.expect("alone");
     answer(bench.write(increment(1)).await);
     let transaction = bench.step(Some(transaction), increment(1)).await.expect("node 0 is as it was");
@@ -345,7 +343,7 @@ async fn a_failed_statement_leaves_nothing() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_long_statement_runs_on_the_pool_and_gets_through() {
     let bench = Arc::new(Bench::new(1).await);
-    // This takes too long for the writer. On the pool it is slow enough that others come in between.
+    // This takes too long for the writer. On the pool it is slow enough for other writes to interleave.
     let slow = timed_statement(Box::new(|draft, budget| {
         if budget.is_some() {
             done(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)])?;
@@ -389,8 +387,7 @@ async fn a_session_that_goes_away_frees_what_it_held() {
     assert_eq!(bench.counter(0), 1);
 }
 
-/// A lock has each look-up of its transaction only once, however many statements the transaction has. With
-/// too many of them it would cover the whole index.
+/// A lock deduplicates lookups across statements. With too many it would escalate to the whole index.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_long_transaction_locks_what_it_has_looked_up_and_no_more() {
     let bench = Bench::new(1).await;
@@ -429,7 +426,8 @@ async fn new_names_do_not_make_their_own_transaction_stale() {
     bench.check_replica();
 }
 
-/// Whether a write moves to the pool depends on the speed of the machine, and its number must not.
+/// Whether a write moves to the pool depends on the speed of the machine, but its transaction number must
+/// not.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_write_on_the_pool_is_one_transaction_with_its_new_names() {
     for other_writes in [0, 1] {
@@ -474,7 +472,7 @@ async fn a_write_on_the_pool_is_one_transaction_with_its_new_names() {
 async fn a_writer_that_opens_again_does_not_give_an_id_twice() {
     let bench = Bench::new(0).await;
     let lost = bench.step(None, create_node(1)).await.expect("alone");
-    // The refusal makes the writer close and open again, under the same leader. The write then runs again.
+    // The rejection makes the writer reopen under the same leader and rerun the write.
     bench.next(&[Fortune::Refuse]);
     answer(bench.write(create_node(2)).await);
     assert!(matches!(bench.commit(lost).await, Err(Refusal::LostBase)));

@@ -1,4 +1,4 @@
-//! Writes the rows of an answer in the stream format of Arrow.
+//! Writes result rows in the Arrow IPC stream format.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use samyama_arrow::{ArrowEncoder, BATCH_BYTES, failure_trailer};
 use samyama_graph::Value;
 use serde_json::json;
 
-/// The memory of the rows that wait for the end of their batch. Their vector may be twice as large as they are.
+/// Memory for the rows of an incomplete batch. Their vector's capacity may be twice their size.
 pub const PENDING_BYTES: usize = 2 * BATCH_BYTES;
 
 pub struct ArrowBody {
@@ -44,7 +44,7 @@ impl ArrowBody {
         Ok(())
     }
 
-    /// Returns the end of a stream whose beginning has been sent. Its last line has the failure as JSON.
+    /// Returns the trailer of a partially sent stream. Its last line is the failure as JSON.
     pub fn failed_end(Failure { code, message, .. }: &Failure) -> Vec<u8> {
         failure_trailer(format!("\n{}", json!({"errors": [{"code": code, "message": message}]})).as_bytes())
     }

@@ -1,4 +1,4 @@
-//! Writes the body of an answer piece by piece, so that its beginning can be sent before its end is known.
+//! Writes a response body incrementally so that it can be streamed.
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -16,10 +16,10 @@ use super::summary::{self, object};
 use super::values::{JsonWriter, Notation};
 use crate::http::routes::TransactionStep;
 
-/// The warnings of all statements of a request are kept until its end.
+/// Warnings are buffered until the request completes.
 const NOTIFICATIONS_MAX: usize = 1_000;
 
-/// How a request has ended.
+/// The outcome of a request.
 pub enum Ending {
     Committed { bookmark: Option<Value> },
     StillOpen { id: u64, expires: SystemTime },
@@ -32,9 +32,10 @@ pub struct AnswerDocument {
     step: TransactionStep,
     /// The URL of the transaction, in the transactional API.
     pub url: Option<String>,
-    /// What has been written and not been sent.
+    /// Unsent output.
     pub buffer: Vec<u8>,
-    /// Pays for `buffer`. If it is exhausted between two rows, the document is incomplete and must not be sent.
+    /// Accounts for `buffer`. If it is exhausted between two rows, the document is incomplete and must not be
+    /// sent.
     pub memory: OutputMemory,
     /// Why a row could not be written. Later rows are dropped.
     failure: Option<Failure>,
@@ -43,7 +44,7 @@ pub struct AnswerDocument {
     /// The keys that follow the results.
     last_keys: Map,
     notifications: Vec<Value>,
-    /// It writes the body in place of all of the above, if the client has asked for Arrow.
+    /// Used instead of the fields above if the client requested Arrow.
     arrow: Option<ArrowBody>,
 }
 
@@ -78,7 +79,7 @@ impl AnswerDocument {
         JsonWriter { out: &mut self.buffer, memory: &mut self.memory, notation: self.format.notation }
     }
 
-    /// Returns the status of an answer that begins without a failure.
+    /// Returns the HTTP status for a response that starts successfully.
     pub fn status(&self) -> StatusCode {
         match self.step {
             TransactionStep::Rollback => StatusCode::OK,
@@ -88,8 +89,8 @@ impl AnswerDocument {
         }
     }
 
-    /// Prepares for a failure while nothing has been sent, and returns the status. The Query API leaves out the rows before the
-    /// failure. The transactional API keeps them, and reports the failure of a statement with a status of success.
+    /// Handles a failure before any output was sent, and returns the HTTP status. The Query API discards
+    /// earlier rows. The transactional API keeps them and reports statement failures with a success status.
     pub fn fail_unsent(&mut self, failure: &Failure) -> StatusCode {
         self.url = None;
         match status_of(failure) {
@@ -102,7 +103,7 @@ impl AnswerDocument {
         }
     }
 
-    /// Returns why the rows cannot be written in the format of the answer.
+    /// Returns why the rows cannot be written in the response format.
     pub fn failure(&self) -> Option<&Failure> {
         self.failure.as_ref()
     }
@@ -177,7 +178,7 @@ impl AnswerDocument {
         }
     }
 
-    /// Ends the result that is being written. It has no summary if it has failed.
+    /// Ends the current result. A failed result has no summary.
     pub fn end_result(&mut self, summary: Option<&Map>) {
         if let Some(mut arrow) = self.arrow.take_if(|_| summary.is_some()) {
             return self.write_rows(|document| arrow.write(true, &mut document.buffer, &mut document.memory));
@@ -200,7 +201,7 @@ impl AnswerDocument {
         }
     }
 
-    /// Writes the last keys of an object and its closing brace. `separator` stands before the first key.
+    /// Writes the last keys of an object and its closing brace. `separator` precedes the first key.
     fn write_keys(&mut self, separator: &str, keys: &Map) {
         let mut writer =
             JsonWriter { out: &mut self.buffer, memory: &mut self.memory, notation: Notation::Plain };

@@ -1,4 +1,4 @@
-//! The media types of requests and answers.
+//! Request and response media types.
 
 use hyper::header::{ACCEPT, CONTENT_TYPE};
 use hyper::{HeaderMap, StatusCode};
@@ -8,19 +8,19 @@ use super::values::Notation;
 use crate::http::header;
 use crate::http::routes::Api;
 
-/// The form of a body.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Format {
     pub media_type: &'static str,
     pub notation: Notation,
-    /// Whether the answer has one JSON object in each line, and not one in all.
+    /// Whether the response is JSON Lines rather than a single object.
     pub has_lines: bool,
 }
 
 const ARROW: &str = "application/vnd.apache.arrow.stream";
 const JSON: &str = "application/json";
 
-/// The media types of the Query API. Its versions of typed JSON differ only in the types that they know, and all are sent in each.
+/// The Query API media types. Typed JSON versions differ only in their supported types, and all types are
+/// sent regardless of version.
 const QUERY_API: [&str; 10] = [
     JSON,
     ARROW,
@@ -44,7 +44,7 @@ impl Format {
         self.media_type == ARROW
     }
 
-    /// Returns the format of an answer that has nothing but a failure.
+    /// Returns the format for an error-only response.
     pub fn of_failure(self) -> Self {
         if self.is_arrow() { Self::plain(Api::Query) } else { self }
     }
@@ -72,7 +72,7 @@ impl Format {
         })
     }
 
-    /// Returns the format of a request's body. A form of a web page cannot send any of these.
+    /// Returns the request body's format. An HTML form cannot send any of these.
     pub(super) fn of_body(api: Api, headers: &HeaderMap) -> Result<Self, Rejection> {
         Self::named(api, header(headers, CONTENT_TYPE))
             .filter(|format| !format.has_lines && !format.is_arrow())

@@ -1,12 +1,13 @@
 //! Cypher over HTTP: Neo4j's Query API (`/db/NAME/query/v2`) and its older transactional API (`/db/NAME/tx`).
 //!
-//! Each request logs on in a session of the same kind as a Bolt connection has, so privileges, limits, forwarding and metrics
-//! are those of Bolt. This folder only translates:
+//! Each request logs in to the same kind of session as a Bolt connection, so privileges, limits, forwarding
+//! and metrics are shared with Bolt. This module only translates:
 //!
 //! 1. `media.rs` chooses the formats, `request.rs` reads the body, and `parameters.rs` the values in it.
-//! 2. `run.rs` calls the session, in a task of its own. `transactions.rs` keeps a transaction between its requests.
-//! 3. `document.rs` and `summary.rs` write the answer, `values.rs` the values in it, and `output.rs` sends it while it grows.
-//!    `arrow.rs` writes rows in the stream format of Arrow instead.
+//! 2. `run.rs` calls the session in a separate task. `transactions.rs` keeps a transaction between its
+//!    requests.
+//! 3. `document.rs`, `summary.rs` and `values.rs` encode the response, and `output.rs` streams it. `arrow.rs`
+//!    provides the Arrow encoding.
 
 mod arrow;
 mod document;
@@ -47,7 +48,7 @@ use crate::limits::HTTP_CONNECTIONS_MAX;
 use crate::starting::Starting;
 use crate::statements::{ConnectionBackend, MeteredBackend};
 
-/// What all queries over HTTP share.
+/// State shared by all HTTP queries.
 pub struct Queries {
     backend: Arc<MeteredBackend>,
     connections: Arc<Connections>,
@@ -55,7 +56,8 @@ pub struct Queries {
     transactions: Arc<OpenTransactions>,
 }
 
-/// One HTTP connection. It counts for its address until a query has logged on, and then for that user, as a Bolt connection does.
+/// An HTTP connection. Like a Bolt connection, it counts against its address until login and against its user
+/// afterward.
 pub struct HttpClient {
     pub peer: Option<SocketAddr>,
     pub slot: AddressSlot,
@@ -63,7 +65,8 @@ pub struct HttpClient {
 }
 
 impl HttpClient {
-    /// Resolves soon after the user's logon is revoked. An unread answer outlives its session, so the registry cannot end it.
+    /// Resolves soon after the user's login is revoked. An unread response outlives its session, so the
+    /// registry cannot cancel it.
     pub async fn revoked(&self) {
         let mut was_revoked = false;
         loop {
@@ -76,7 +79,7 @@ impl HttpClient {
     }
 }
 
-/// A request that is answered with an error before anything has run.
+/// A request rejected before execution.
 struct Rejection {
     status: StatusCode,
     failure: Failure,
@@ -122,13 +125,13 @@ impl Queries {
         })?;
         *client.logged_on.lock() = Some(Arc::clone(&connection));
         client.slot.release();
-        // The task has the class of its user only now.
+        // The task's scheduling class is only known after login.
         connection.yield_if_limited().await;
         Ok(QuerySession { session, connection })
     }
 }
 
-/// Answers a request that comes before the node has started.
+/// Handles a request during startup.
 pub fn while_starting(starting: &Starting, endpoint: Endpoint, headers: &HeaderMap) -> Answer {
     let format = Format::accepted(endpoint.api, headers).unwrap_or(Format::plain(endpoint.api));
     let why = format!("The node is starting: {}. Nothing was done.", starting.describe());
@@ -136,7 +139,8 @@ pub fn while_starting(starting: &Starting, endpoint: Endpoint, headers: &HeaderM
     refusal(format, StatusCode::SERVICE_UNAVAILABLE, &failure)
 }
 
-/// Answers a request. `variables` is the name of the database, followed by a slash and the id of the transaction if there is one.
+/// Handles a request. `variables` is the name of the database, followed by a slash and the id of the
+/// transaction if there is one.
 pub async fn answer(
     handlers: &Handlers,
     client: &HttpClient,
@@ -153,7 +157,7 @@ pub async fn answer(
         Ok(answer) => answer,
         Err(Rejection { status, failure }) => {
             let mut answer = refusal(format_of_errors, status, &failure);
-            // A client that has not logged on frees its slot.
+            // An unauthenticated client releases its slot.
             if client.logged_on.lock().is_none() {
                 answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
@@ -162,7 +166,7 @@ pub async fn answer(
     }
 }
 
-/// Checks a request, and starts the task that runs it. Returns the answer as soon as its status is known.
+/// Checks a request, and starts the task that runs it. Returns the response as soon as its status is known.
 async fn begin(
     handlers: &Handlers,
     client: &HttpClient,

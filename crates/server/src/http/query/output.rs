@@ -1,5 +1,5 @@
-//! Sends an answer. A short one is sent whole, with a status that says how the request has ended. A long one is sent in chunks
-//! while the client reads them, and reports a later failure at its end.
+//! Sends a response. A short one is sent whole, with a status that reflects the outcome. A long one is
+//! streamed in chunks and reports any later failure at the end.
 
 use std::io;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::http::Answer;
 use crate::http::access::BASIC_CHALLENGE;
 use crate::http::routes::TransactionStep;
 
-/// The memory of a request's body. It counts for the user.
+/// Request body memory, charged to the user.
 pub struct RequestMemory {
     connection: Arc<ClientConnection>,
     received_bytes: usize,
@@ -37,7 +37,7 @@ impl RequestMemory {
         Self { connection: Arc::clone(connection), received_bytes: 0 }
     }
 
-    /// Returns false if the memory is not left.
+    /// Returns false if there is not enough memory.
     pub fn add(&mut self, bytes: usize) -> bool {
         self.received_bytes += bytes;
         self.connection.hold(self.received_bytes)
@@ -50,7 +50,7 @@ impl Drop for RequestMemory {
     }
 }
 
-/// The status and the headers of an answer, with its body if that is complete.
+/// The response status and headers, plus the body if it is complete.
 type Head = Response<Option<Bytes>>;
 
 pub struct AnswerStream {
@@ -61,7 +61,7 @@ pub struct AnswerStream {
     chunks: mpsc::Sender<Option<Bytes>>,
     _request_memory: RequestMemory,
     reader: RecordReader,
-    /// Whether a part of the answer is lost, so that the answer must not be completed.
+    /// Whether output was lost, in which case the response must not be completed.
     is_broken: bool,
 }
 
@@ -79,7 +79,7 @@ fn head(document: &AnswerDocument, status: StatusCode, body: Option<Bytes>) -> H
     head
 }
 
-/// Returns an answer that has nothing but a failure.
+/// Returns an error-only response.
 pub fn refusal(format: Format, status: StatusCode, failure: &Failure) -> Answer {
     let mut document = AnswerDocument::new(format.of_failure(), TransactionStep::AutoCommit, None);
     document.finish(&Ending::Failed(failure.clone()));
@@ -93,7 +93,7 @@ fn cut_off() -> Failure {
 }
 
 impl AnswerStream {
-    /// Returns the output for the task that runs a request, and the answer that comes of it.
+    /// Returns the output handle for the request task, and the corresponding response.
     pub fn new(mut document: AnswerDocument, memory: RequestMemory) -> (Self, impl Future<Output = Answer>) {
         document.memory = memory.connection.output_memory();
         let ((head, sent_head), (chunks, sent_chunks)) = (oneshot::channel::<Head>(), mpsc::channel(1));
@@ -116,7 +116,7 @@ impl AnswerStream {
         )
     }
 
-    /// Returns a future that ends when the client has gone.
+    /// Returns a future that resolves when the client disconnects.
     pub fn closed(&self) -> impl Future<Output = ()> + use<> {
         let chunks = self.chunks.clone();
         async move { chunks.closed().await }
@@ -139,7 +139,7 @@ impl AnswerStream {
                 return;
             }
             if let Some(sender) = self.head.take() {
-                // If the client has gone, sending the chunk fails, too.
+                // If the client disconnected, sending the chunk fails, too.
                 drop(sender.send(head(&self.document, status, None)));
             }
             self.send(Some(Bytes::copy_from_slice(chunk))).await;
@@ -156,7 +156,7 @@ impl AnswerStream {
             _ => self.document.status(),
         };
         self.document.finish(&ending);
-        // Nobody is charged for a whole body, so it must be small.
+        // A non-streamed body is not charged to any user, so it must be small.
         let is_whole = !self.is_full();
         if let Some(sender) = self.head.take_if(|_| is_whole) {
             let body = Bytes::copy_from_slice(&self.document.buffer);
@@ -171,7 +171,8 @@ impl AnswerStream {
 
 type Chunks = mpsc::Receiver<Option<Bytes>>;
 
-/// Returns the next part of a body. If the chunks break off, so does the connection, and the client cannot take them for all.
+/// Returns the next body frame. If the stream ends early, the connection is aborted so that the client
+/// detects the truncation.
 async fn next_frame(mut chunks: Chunks) -> io::Result<Option<(Frame<Bytes>, Chunks)>> {
     let chunk = chunks.recv().await.ok_or(io::ErrorKind::ConnectionAborted)?;
     Ok(chunk.map(|chunk| (Frame::data(chunk), chunks)))

@@ -76,7 +76,7 @@ fn of_text(name: &str, text: &str) -> Result<Value, String> {
     value.ok_or_else(|| format!("`{text:.200}` is not a valid {name}."))
 }
 
-/// Reads a text such as `SRID=4979;POINT Z (1.0 2.0 3.0)`.
+/// Parses a string such as `SRID=4979;POINT Z (1.0 2.0 3.0)`.
 fn point(text: &str) -> Option<Value> {
     let (srid, shape) = text.strip_prefix("SRID=")?.split_once(';')?;
     let shape = shape.strip_prefix("POINT")?.trim_start().trim_start_matches('Z').trim_start();

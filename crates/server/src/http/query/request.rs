@@ -1,4 +1,4 @@
-//! Reads the body of a request. A key that is unknown, or that cannot be obeyed at this step of a transaction, is refused.
+//! Parses a request body. Rejects keys that are unknown or invalid at this stage of the transaction.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::http::header;
 use crate::http::routes::{Api, Endpoint, TransactionStep};
 use crate::limits::{HTTP_BODY_STALL_TIMEOUT, HTTP_STATEMENTS_MAX};
 
-/// What a request asks for, in either API.
+/// A parsed request for either API.
 #[derive(Default)]
 pub struct QueryRequest {
     pub statements: Vec<RequestedStatement>,
@@ -35,7 +35,7 @@ pub struct RequestedStatement {
     pub query: Arc<str>,
     pub parameters: Arc<Map>,
     pub contents: ResultContents,
-    /// For an answer in Arrow: the names of some columns with those of their types.
+    /// Column type overrides for an Arrow response, as (column, type) pairs.
     pub column_types: Vec<(String, String)>,
 }
 
@@ -86,7 +86,7 @@ struct StatementBody {
     result_data_contents: Option<Vec<String>>,
 }
 
-/// Receives a body, and takes the memory for it and for its values.
+/// Reads a body, reserving memory for it and its decoded values.
 pub(super) async fn read_body(
     mut body: Incoming,
     bytes_max: usize,
@@ -125,7 +125,7 @@ fn decode<T: DeserializeOwned + Default>(body: &[u8]) -> Result<T, String> {
     if body.is_empty() {
         return Ok(T::default());
     }
-    // Serde would also take an array for an object.
+    // Serde would also accept an array in place of an object.
     if !body.trim_ascii_start().starts_with(b"{") {
         return Err("The body is not a JSON object.".into());
     }
@@ -145,8 +145,8 @@ fn shared(strings: Option<Vec<String>>) -> Vec<Arc<str>> {
 }
 
 impl QueryBody {
-    /// Refuses what the format of the answer cannot obey. An answer in Arrow can fail after its statement has succeeded, and has no
-    /// place for a bookmark or a transaction. So its statement may only read.
+    /// Rejects options that the response format cannot support. An Arrow response can fail after its
+    /// statement succeeds and cannot carry a bookmark or transaction, so the statement must be read-only.
     fn for_answer(self, answer: Format, step: TransactionStep) -> Result<Self, String> {
         if !answer.is_arrow() {
             let why = "`columnTypes` applies only to Arrow responses. Send the header Accept: \

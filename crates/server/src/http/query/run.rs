@@ -17,13 +17,13 @@ use crate::http::routes::TransactionStep;
 use crate::limits::HTTP_TRANSACTION_IDLE_TIMEOUT;
 use crate::statements::MeteredSession;
 
-/// A session in which a client has logged on, and what counts it among the connections.
+/// An authenticated session and its connection slot.
 pub struct QuerySession {
     pub session: MeteredSession,
     pub connection: Arc<ClientConnection>,
 }
 
-/// One request and its answer.
+/// One request and its response.
 pub struct Exchange {
     pub step: TransactionStep,
     pub request: QueryRequest,
@@ -33,8 +33,8 @@ pub struct Exchange {
 }
 
 impl Exchange {
-    /// Runs the request and sends its answer. If the connection is closed or a panic happens, the session is dropped, which rolls
-    /// its transaction back, and the answer breaks off.
+    /// Runs the request and sends the response. A disconnect or panic drops the session, which rolls back its
+    /// transaction and aborts the response.
     pub async fn run(self, session: QuerySession) {
         let connection = Arc::clone(&session.connection);
         let answering = pin!(self.answer(session));
@@ -53,7 +53,7 @@ impl Exchange {
                 }
             }
         };
-        // A transaction waits for its next request, or is gone, before the client hears of that.
+        // Park or remove the transaction before responding.
         let ending = match (outcome, self.transaction.take()) {
             (Ok(None), Some(handle)) if !self.output.is_broken() => {
                 let (id, expires) = (handle.id, SystemTime::now() + HTTP_TRANSACTION_IDLE_TIMEOUT);
@@ -69,7 +69,7 @@ impl Exchange {
         self.output.finish(ending).await;
     }
 
-    /// Makes the calls of the session. Returns None if the transaction stays open.
+    /// Drives the session. Returns None if the transaction stays open.
     async fn call(&mut self, session: &mut MeteredSession) -> Result<Option<Ending>, Failure> {
         let QueryRequest { statements, options } = std::mem::take(&mut self.request);
         if let (TransactionStep::AutoCommit, [statement]) = (self.step, &statements[..]) {
@@ -94,7 +94,7 @@ impl Exchange {
         }
     }
 
-    /// Runs a statement and writes its result. With `options` it is a transaction of its own, whose bookmark is returned.
+    /// Runs a statement and writes its result. With `options`, it auto-commits and returns the bookmark.
     async fn statement(
         &mut self,
         session: &mut MeteredSession,
@@ -114,7 +114,7 @@ impl Exchange {
                 return Err(session.delivery_failure(cause.clone()));
             }
             if let PullReply::Done(summary) = pulled? {
-                // Short reads never wait, so many of them would keep this thread from all other connections.
+                // Short reads never yield, so a long series would starve other connections on this thread.
                 tokio::task::consume_budget().await;
                 return Ok(summary.get("bookmark").cloned());
             }

@@ -1,4 +1,4 @@
-//! Translates the summary of a result, which a session gives in the form of Bolt, into the keys of the two APIs.
+//! Translates Bolt result summaries for the two HTTP APIs.
 
 use samyama_graph::{Map, Value};
 
@@ -9,7 +9,7 @@ const COUNTERS: [[&str; 3]; 14] = [
     ["nodes-deleted", "nodesDeleted", "nodes_deleted"],
     ["properties-set", "propertiesSet", "properties_set"],
     ["relationships-created", "relationshipsCreated", "relationships_created"],
-    // Neo4j has this name without the plural.
+    // Neo4j uses the singular here.
     ["relationships-deleted", "relationshipsDeleted", "relationship_deleted"],
     ["labels-added", "labelsAdded", "labels_added"],
     ["labels-removed", "labelsRemoved", "labels_removed"],
@@ -46,7 +46,7 @@ pub fn notifications(summary: &Map) -> &[Value] {
     items(summary.get("notifications"))
 }
 
-/// Returns the keys that the Query API has beside the data. `first_ms` is the time that RUN has taken.
+/// Returns the Query API's summary fields. `first_ms` is the duration of RUN.
 pub fn of_query_api(summary: &Map, first_ms: Option<Value>, with_counters: bool) -> Map {
     let entries = [
         ("counters", with_counters.then(|| counters(summary, 1))),
@@ -60,7 +60,7 @@ pub fn of_query_api(summary: &Map, first_ms: Option<Value>, with_counters: bool)
     Map::from_pairs(entries.into_iter().filter_map(|(key, value)| Some((key.into(), value?))))
 }
 
-/// Returns the keys that a result of the transactional API has beside its data.
+/// Returns the transactional API's summary fields.
 pub fn of_transactional_api(summary: &Map, with_counters: bool) -> Map {
     let plan = summary.get("plan").or_else(|| summary.get("profile"));
     let entries = [
@@ -86,7 +86,7 @@ fn query_plan(operator: &Value) -> Value {
     plan.into()
 }
 
-/// Returns a plan in which each operator has its arguments among its own keys.
+/// Returns a plan with each operator's arguments flattened into it.
 fn flat_plan(operator: &Value) -> Value {
     let mut plan = if let Some(Value::Map(arguments)) = entry(Some(operator), "args") {
         Map::clone(&arguments)

@@ -13,10 +13,10 @@ use super::run::QuerySession;
 use crate::http::routes::Api;
 use crate::limits::HTTP_TRANSACTION_IDLE_TIMEOUT;
 
-/// Who has begun a transaction, and where. Only a request that agrees in all of this can go on with it.
+/// The user and database of a transaction. Only a matching request can continue it.
 #[derive(PartialEq, Eq)]
 pub struct Owner {
-    /// How the user has logged on. A token and a password can stand for different users of the same name.
+    /// The authentication scheme. A token and a password can identify different users with the same name.
     pub scheme: Arc<str>,
     pub user: String,
     pub database: Arc<str>,
@@ -46,7 +46,7 @@ impl OpenTransactions {
         TransactionHandle { id, all: Arc::clone(self) }
     }
 
-    /// Takes a transaction for the time of one request.
+    /// Takes a transaction for the duration of one request.
     pub(super) async fn claim(
         &self,
         id: &str,
@@ -83,7 +83,7 @@ fn in_use() -> Rejection {
 }
 
 impl TransactionHandle {
-    /// Keeps the session in a task of its own until a request claims it, and rolls it back if none does in time.
+    /// Parks the session in a separate task until a request claims it, and rolls back on timeout.
     pub fn keep(self, mut kept: QuerySession) {
         let (claim, claimed) = oneshot::channel();
         if let Some(entry) = self.all.0.lock().get_mut(&self.id) {

@@ -14,7 +14,7 @@ use serde_json::json;
 pub enum Notation {
     /// Values that JSON has no type for are strings.
     Plain,
-    /// Each value is an object that names its type. Nothing is lost.
+    /// A lossless encoding in which each value is tagged with its type.
     Typed,
     /// The notation of the transactional API, in which a node or relationship is the map of its properties.
     Transactional,
@@ -168,7 +168,8 @@ impl JsonWriter<'_> {
         self.strings(coordinate_texts(vector)).raw("}")
     }
 
-    /// Writes the `meta` of a row of the transactional API: one entry for each value, where lists and maps stand for their items.
+    /// Writes the `meta` of a row of the transactional API: one entry for each value, with lists and maps
+    /// flattened.
     pub fn meta(&mut self, row: &[Value]) -> &mut Self {
         self.each("[]", leaves(row), |writer, value| match value {
             Value::Copied(copied) => writer.entity_meta(copied),
@@ -199,7 +200,7 @@ impl JsonWriter<'_> {
         self.raw(&meta.to_string());
     }
 
-    /// Writes the `graph` of a row of the transactional API: each of its nodes and relationships once.
+    /// Writes the `graph` field of a transactional API row: its distinct nodes and relationships.
     pub fn graph(&mut self, row: &[Value]) -> &mut Self {
         let (mut nodes, mut relationships) = (BTreeMap::new(), BTreeMap::new());
         for value in leaves(row) {
@@ -252,12 +253,12 @@ fn type_name(value: &Value) -> &'static str {
     }
 }
 
-/// Returns the element id of an end of a relationship. A relationship that its own statement has deleted has none.
+/// Returns the element id of a relationship endpoint. A relationship deleted by its own statement has none.
 fn node_id(relationship: &CopiedRelationship, id: i64) -> String {
     if id == -1 { String::new() } else { format!("4:{}:{id}", relationship.graph) }
 }
 
-/// Returns the values in order, with the items of lists and maps in their place.
+/// Returns the values in order, flattening lists and maps.
 fn leaves(row: &[Value]) -> impl Iterator<Item = &Value> {
     let mut open: Vec<Box<dyn Iterator<Item = &Value>>> = vec![Box::new(row.iter())];
     std::iter::from_fn(move || {
@@ -272,7 +273,7 @@ fn leaves(row: &[Value]) -> impl Iterator<Item = &Value> {
     })
 }
 
-/// Rewrites the text of a time as Java's `toString` does: without seconds that are zero, and with 3, 6 or 9 digits of a fraction.
+/// Reformats a time like Java's `toString`: omits zero seconds and uses 3, 6 or 9 fractional digits.
 fn as_java_writes(text: &str) -> String {
     let Some((minutes, rest)) = text.find(':').map(|colon| text.split_at(colon + 3)) else {
         return text.to_owned();

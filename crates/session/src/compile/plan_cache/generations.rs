@@ -1,9 +1,8 @@
-//! A cache with a limit in bytes that keeps what was used lately. It has two generations, and keeps no list
-//! of uses.
+//! A size-bounded cache that approximates LRU with two generations.
 //!
-//! New and used entries are in the young generation. When that holds half of the bytes, it becomes the old
-//! generation, and the previous old one is dropped with everything in it that was not used. A hit costs one
-//! look-up, and at most one move in each generation.
+//! New and recently used entries are in the young generation. When it reaches half the capacity, it replaces
+//! the old generation, whose remaining entries are evicted. A hit costs one lookup and at most one move per
+//! generation.
 
 use std::borrow::Borrow;
 use std::collections::HashMap;
@@ -46,7 +45,7 @@ impl<K: Hash + Eq, V: Clone> Generations<K, V> {
         Some(value)
     }
 
-    /// Adds a value. A value that would push out all others by itself is not kept.
+    /// Inserts a value, unless it is large enough to evict everything else.
     pub fn insert(&mut self, key: K, value: V, bytes: usize) {
         if bytes > self.bytes_max / 2 {
             return;

@@ -22,7 +22,8 @@ pub struct Environment {
     schema_fingerprint: u128,
     /// The indexes that a plan cannot use yet.
     populating: Vec<IndexId>,
-    /// The numbers of nodes and of relationships as powers of eight. Within these, an old plan is good enough.
+    /// The numbers of nodes and of relationships as powers of eight. Within a class, a cached plan is good
+    /// enough.
     size_classes: [u32; 2],
     pub parameter_types: Vec<(Arc<str>, &'static str)>,
 }

@@ -1,15 +1,14 @@
-//! The plan cache: finds the plan of a query's text without Python, if the text or a similar one was compiled
-//! before.
+//! The plan cache, which avoids calling Python for a query that was already compiled, possibly with other
+//! literals.
 //!
-//! It looks in three places, in this order:
-//! 1. The plans that the thread has run lately. These are copies of its own, decoded again from the plan's
-//!    document. Running a plan counts references to the plan and to the names in it, and threads that write
-//!    one shared counter wait for each other.
-//! 2. The plans by the whole text. Drivers that use parameters send the same text again and again.
-//! 3. The plans by the text without its literals (`strip.rs`), so that `{id: 1}` and `{id: 2}` share a plan.
+//! It has three levels, searched in order:
+//! 1. Thread-local copies of recently used plans, decoded from the plan document. Execution updates reference
+//!    counts in the plan, which would be contended if it were shared.
+//! 2. Plans by exact query text. Drivers that use parameters repeat the same text.
+//! 3. Plans by query text with literals stripped (`strip.rs`), so that `{id: 1}` and `{id: 2}` share a plan.
 //!
-//! A key (`key.rs`) contains everything on which a plan depends. Errors are not cached.
-//! They are made from the original text, so that their positions fit.
+//! A key (`key.rs`) contains everything that a plan depends on. Errors are not cached; they come from the
+//! original text so that their positions are correct.
 
 mod generations;
 mod key;
@@ -44,8 +43,7 @@ use crate::limits::{
 };
 use crate::shares::memory::TenantMemory;
 
-/// A plan, with what one text adds to it. It is passed on in one `Arc`, because everybody who runs it counts
-/// a reference.
+/// A plan plus the data specific to one query text, bundled so that an execution clones a single `Arc`.
 #[derive(Clone)]
 pub struct Prepared {
     pub plan: Arc<Plan>,
@@ -53,12 +51,12 @@ pub struct Prepared {
     document: Arc<[u8]>,
     /// The names of the result's columns.
     pub fields: Arc<[Arc<str>]>,
-    /// The values of the literals that were cut out of the text.
+    /// The values of the literals that were stripped from the text.
     pub literals: Arc<[Value]>,
     /// The plan's warnings, with their positions in this text.
     pub notifications: Arc<[Notification]>,
     pub source: PlanSource,
-    /// About how much memory all of this keeps.
+    /// The approximate retained size.
     pub memory_bytes: usize,
     /// Whether the last run took too long for a serving thread. The next one then begins on the pool.
     pub was_long: Arc<AtomicBool>,
@@ -70,7 +68,7 @@ impl Prepared {
         Parameters { named: Arc::clone(named), literals: self.literals.to_vec() }
     }
 
-    /// Returns this plan without the warnings that are no longer true for the graph.
+    /// Returns this plan without the warnings that no longer apply to the graph.
     fn on(self: Arc<Self>, graph: &Graph) -> Arc<Self> {
         if self.notifications.is_empty() {
             return self;
@@ -87,15 +85,14 @@ impl Prepared {
         Self { literals: literals.into(), ..self.clone() }
     }
 
-    /// Returns a copy for one thread. No other thread counts references to anything in it, not even to the
-    /// names in the plan.
+    /// Returns a deep copy for one thread, which shares no reference counts with other threads.
     fn apart(&self) -> Self {
         let plan = Plan::decode(&self.document).map_or_else(|_| Arc::clone(&self.plan), Arc::new);
         Self { plan, fields: self.fields.iter().map(Arc::clone).collect(), ..self.clone() }
     }
 }
 
-/// A plan with the places of its warnings, for all texts that share it.
+/// A plan and its warning positions, shared by all queries with the same template.
 #[derive(Clone)]
 struct SharedPlan {
     plan: Arc<Plan>,
@@ -104,7 +101,7 @@ struct SharedPlan {
     was_long: Arc<AtomicBool>,
 }
 
-/// Whether a query has found its plan in the cache, or has waited for Python.
+/// Whether a plan came from the cache or the compiler.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlanSource {
     Cached,
@@ -122,7 +119,7 @@ pub struct PlanCacheMetrics {
     pub compile_us: AtomicU64,
 }
 
-/// The number of plan caches that this process has made.
+/// The number of plan caches that this process has created.
 static CACHES: AtomicU64 = AtomicU64::new(0);
 
 type TextKey = PlanKey<Arc<str>>;
@@ -133,15 +130,15 @@ impl TextKey {
     }
 }
 
-/// A text with the user whose share limits its compilation. Others must not get an error about that share.
+/// A query and the user whose share limits its compilation, so that other users never receive that user's
+/// quota error.
 type CompilationKey = (TextKey, Option<Arc<str>>);
 
-/// The plans that one thread has run lately, in front of those that all threads share. Using them takes no
-/// lock, and writes no counter that another thread writes. They may be plans of several databases, because
-/// each key contains the number of its cache.
+/// A thread's recently used plans, checked before the shared cache without locks or contended counters. Keys
+/// include the cache id, so it can serve several databases.
 #[derive(Default)]
 struct Own {
-    /// How often the thread has looked for a plan here.
+    /// The number of lookups so far.
     questions: u32,
     plans: HashMap<TextKey, Arc<Prepared>, FxBuildHasher>,
 }
@@ -150,11 +147,10 @@ thread_local! {
     static OWN: RefCell<Own> = RefCell::default();
 }
 
-/// A compilation under way. Others who ask for the same text wait for its result.
+/// A compilation in progress, shared by concurrent requests for the same query.
 type Compilation = Arc<OnceCell<Result<Arc<Prepared>, CompileError>>>;
 
-/// Removes a text from `in_flight` when dropped, even if the one who asked for its plan has gone away before
-/// it was compiled.
+/// Removes a query from `in_flight` on drop, even if the request is cancelled.
 struct InFlightGuard<'a> {
     cache: &'a PlanCache,
     key: &'a CompilationKey,
@@ -169,19 +165,19 @@ impl Drop for InFlightGuard<'_> {
 /// The plan cache of one database.
 pub struct PlanCache {
     planner: Planner,
-    /// The name of the database if that is a composite one. Otherwise empty.
+    /// The database name if it is composite, otherwise empty.
     composite: Box<str>,
-    /// Plans by the whole text.
+    /// Plans by exact query text.
     raw: Mutex<Generations<TextKey, Arc<Prepared>>>,
-    /// Plans by the text without its literals.
+    /// Plans by query template.
     stripped: Mutex<Generations<PlanKey<Template>, SharedPlan>>,
-    /// The texts that are being compiled.
+    /// Compilations in progress.
     in_flight: Mutex<HashMap<CompilationKey, Compilation>>,
     /// Identifies this cache among those of the process.
     number: u64,
     /// The declarations of all procedures, encoded for the front end.
     procedures: Mutex<Arc<[u8]>>,
-    /// How often `procedures` was replaced.
+    /// Incremented when `procedures` is replaced.
     procedures_epoch: AtomicU64,
     pub metrics: PlanCacheMetrics,
 }
@@ -201,20 +197,19 @@ impl PlanCache {
         }
     }
 
-    /// Replaces the declarations of the procedures. Plans made with the old ones are not used
-    /// again.
+    /// Replaces the procedure declarations and invalidates existing plans.
     pub fn define_procedures(&self, document: Arc<[u8]>) {
         *self.procedures.lock() = document;
         self.procedures_epoch.fetch_add(1, Ordering::Release);
     }
 
-    /// Returns the plan of a text that was asked for before in exactly this form, or None if there is none.
+    /// Returns the cached plan for this exact query text, if any.
     pub fn remembered(&self, text: &Arc<str>, parameters: &Map, graph: &Graph) -> Option<Arc<Prepared>> {
         let key = self.key(text, parameters, graph);
         OWN.with_borrow_mut(|own| self.own(own, key)).map(|prepared| prepared.on(graph))
     }
 
-    /// Returns the thread's own copy of a plan. If there is none yet, it is made from the shared plan.
+    /// Returns the thread-local copy of a plan, creating it from the shared plan if needed.
     fn own(&self, own: &mut Own, key: TextKey) -> Option<Arc<Prepared>> {
         own.questions += 1;
         if own.questions >= THREAD_PLANS_QUESTIONS {
@@ -226,8 +221,8 @@ impl PlanCache {
         }
         let shared = self.raw.lock().get(&key)?;
         self.metrics.hits_raw.add(1);
-        // If there is no room for a copy, the thread uses the shared plan. To decode the plan for each run
-        // would cost more than it saves.
+        // If a copy does not fit, use the shared plan. Decoding it on every execution would cost more than it
+        // saves.
         if key.memory_bytes() > THREAD_PLAN_KEY_BYTES_MAX
             || shared.memory_bytes > PLAN_BYTES_FREE
             || own.plans.len() >= THREAD_PLANS_MAX
@@ -269,7 +264,7 @@ impl PlanCache {
         compiling.await
     }
 
-    /// Compiles a text, or waits for the compilation of the same text that is under way.
+    /// Compiles a query, or joins a compilation of it that is in progress.
     async fn compile_once(
         &self,
         key: TextKey,
@@ -362,7 +357,7 @@ impl PlanCache {
     }
 }
 
-/// Combines a shared plan with what belongs to this text.
+/// Combines a shared plan with the query-specific data.
 fn assemble(shared: &SharedPlan, text: &str, stripped: &strip::Stripped, source: PlanSource) -> Prepared {
     let (plan, document) = (Arc::clone(&shared.plan), Arc::clone(&shared.document));
     let notifications = notifications::placed(plan.notifications(), &shared.places, text, &stripped.tokens);

@@ -1,19 +1,18 @@
-//! Adapts the warnings of a plan to one text and one graph.
+//! Adapts a cached plan's warnings to the current query and graph.
 //!
-//! A plan is made from one text, and serves all texts that differ from it only in literals and surrounding
-//! comments. So the position of a warning changes from text to text. And a name that was unknown when the
-//! plan was made may have been added to the graph since.
+//! A plan serves all queries that differ only in literals and surrounding comments, so warning positions
+//! vary. A name that was unknown at compile time may also have been added to the graph since.
 
 use std::sync::Arc;
 
 use samyama_exec::{NameKind, Notification};
 use samyama_graph::Graph;
 
-/// A position that is the same in all texts with one key: the index of a token, and the number of characters
-/// after the token's beginning.
+/// A position that is stable across queries with the same template: a token index and a character offset from
+/// that token.
 pub type NotificationPosition = (usize, usize);
 
-/// Returns the places of the warnings in the text from which they were made.
+/// Returns the token-relative positions of the warnings in their original query.
 pub fn places(made: &[Notification], tokens: &[usize]) -> Arc<[NotificationPosition]> {
     let place = |warning: &Notification| {
         let offset = usize::try_from(warning.offset).unwrap_or_default();
@@ -23,7 +22,7 @@ pub fn places(made: &[Notification], tokens: &[usize]) -> Arc<[NotificationPosit
     made.iter().map(place).collect()
 }
 
-/// Returns the same warnings, with their positions in another text.
+/// Returns the warnings, repositioned for another query.
 pub fn placed(
     made: &[Notification],
     places: &[NotificationPosition],
@@ -35,7 +34,7 @@ pub fn placed(
         Notification { offset: offset as i64, ..warning.clone() }
     };
     let mut notifications: Vec<_> = made.iter().zip(places).map(place).collect();
-    // One pass over the text: it can have megabytes, and thousands of warnings.
+    // Use a single pass, because a query can be megabytes long with thousands of warnings.
     let mut by_offset: Vec<_> = notifications.iter_mut().collect();
     by_offset.sort_by_key(|warning| warning.offset);
     let next = |(line, column), c| if c == '\n' { (line + 1, 1) } else { (line, column + 1) };

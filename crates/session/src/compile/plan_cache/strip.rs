@@ -1,9 +1,9 @@
-//! Cuts literals out of query texts, so that queries which differ only in them share a plan.
+//! Strips literals from queries so that queries differing only in literals share a plan.
 //!
-//! This is a small lexer, not a parser: it knows strings, numbers, names, parameters and comments. It cuts a
-//! literal only where its value cannot matter to the plan. In doubt the literal stays. These stay:
+//! This is a small lexer for strings, numbers, names, parameters and comments. It is conservative and strips
+//! a literal only if the value cannot affect the plan. It keeps:
 //! - the literals of SKIP and LIMIT, because the front end checks their sign and type
-//! - the version behind CYPHER, which it checks too
+//! - the version after CYPHER, which it checks too
 //! - the bounds of variable-length and quantified patterns
 //! - integers that do not fit into 64 bits, because their error needs the original
 //! - hexadecimal and octal numbers
@@ -18,11 +18,11 @@ use samyama_graph::Value;
 
 use super::key::type_class;
 
-/// What all texts that share a plan have in common.
+/// The part common to all queries that share a plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Template {
     text: String,
-    /// The offset in `text` at which each literal was cut out, and its type class.
+    /// The offset in `text` at which each literal was stripped, and its type class.
     pub literals: Vec<(usize, &'static str)>,
 }
 
@@ -36,8 +36,8 @@ pub struct Stripped {
     pub spans: Vec<(usize, usize)>,
     /// The same positions in bytes.
     pub byte_spans: Vec<(usize, usize)>,
-    /// The position of each token in characters, literals included. Texts with the same key have the same
-    /// number of tokens. Empty if the lexer has left the text as it is.
+    /// The character position of each token, including literals. Queries with the same key have the same
+    /// token count. Empty if the query was left unchanged.
     pub tokens: Vec<usize>,
 }
 
@@ -54,7 +54,7 @@ pub fn memory_bytes(text: &str) -> usize {
     3 * text.len() + text.bytes().zip(text.bytes().skip(1)).map(of_token).sum::<usize>()
 }
 
-/// Cuts the literals out of a text. A text that the lexer cannot judge stays as it is.
+/// Strips the literals from a query. A query that the lexer cannot handle is left unchanged.
 pub fn strip(text: &str) -> Stripped {
     let mut lexer = Lexer {
         text,
@@ -71,7 +71,7 @@ pub fn strip(text: &str) -> Stripped {
     }
 }
 
-/// The last token, as far as it matters to the next one.
+/// The previous token's kind, as context for the next.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Previous {
     /// `*` or `..`, after which a bound of a pattern may follow.
@@ -92,12 +92,12 @@ struct Lexer<'a> {
     characters: usize,
     out: Stripped,
     previous: Previous,
-    /// Whether literals stay: from SKIP, LIMIT, OFFSET or CYPHER until the next name.
+    /// Whether literals are kept: from SKIP, LIMIT, OFFSET or CYPHER until the next name.
     keep: bool,
 }
 
 impl Lexer<'_> {
-    /// Reads the whole text. Returns false if the text has to stay as it is.
+    /// Lexes the query. Returns false if it must be left unchanged.
     fn run(&mut self) -> bool {
         loop {
             let Some(space_bytes) = space_length(self.rest()) else { return false };
@@ -125,7 +125,7 @@ impl Lexer<'_> {
                         return false;
                     }
                 }
-                // The front end takes some control characters for white space.
+                // The front end treats some control characters as whitespace.
                 c if c.is_control() => return false,
                 c => self.copy_as(c.len_utf8(), Previous::Other),
             }
@@ -156,7 +156,7 @@ impl Lexer<'_> {
         self.previous = previous;
     }
 
-    /// Copies a name. Returns false if it is a keyword of statements in which literals are more than values.
+    /// Copies a name. Returns false for keywords of statements whose literals affect the plan.
     fn name(&mut self) -> bool {
         let bytes = self.rest().find(|c: char| !is_name_part(c)).unwrap_or(self.rest().len());
         let word = &self.rest()[..bytes];
@@ -238,7 +238,7 @@ impl Lexer<'_> {
     }
 }
 
-/// Returns the length of the white space and comments at the beginning, or None if a comment is not closed.
+/// Returns the length of leading whitespace and comments, or None for an unterminated comment.
 fn space_length(text: &str) -> Option<usize> {
     let mut rest = text;
     loop {
@@ -261,8 +261,8 @@ fn is_name_part(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 
-/// Returns the length of the number at the beginning, and whether it is a float. In `1..3` that number is the
-/// integer 1.
+/// Returns the length of the leading number, and whether it is a float. In `1..3` that number is the integer
+/// 1.
 fn number_length(text: &str) -> (usize, bool) {
     let is_digit = |byte: &u8| byte.is_ascii_digit() || *byte == b'_';
     let digits = |from: usize| match text.as_bytes().get(from) {
@@ -286,8 +286,8 @@ fn number_length(text: &str) -> (usize, bool) {
     (end, is_float)
 }
 
-/// Returns the length of the string at the beginning, with its quotes, and its value. The value is None if an
-/// escape is invalid, or if the string does not end.
+/// Returns the leading string literal's length, including quotes, and its value. The value is None if it is
+/// unterminated or has an invalid escape.
 fn string_value(text: &str, quote: char) -> (usize, Option<String>) {
     let mut value = String::new();
     let mut characters = text.char_indices().skip(1);
@@ -305,7 +305,7 @@ fn string_value(text: &str, quote: char) -> (usize, Option<String>) {
             Some(escape) => {
                 match unescape(escape) {
                     Some(plain) => value.push(plain),
-                    // An unknown escape stays as it is written: `'\d'` is a backslash and a d.
+                    // An unknown escape is kept verbatim: `'\d'` is a backslash and a d.
                     None => value.extend(['\\', escape]),
                 }
                 continue;

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::*;
 use crate::compile::frontend::Frontend;
 
-/// Compiles every text to `RETURN <the first literal>`, slowly. A text with `bad` does not compile.
+/// Slowly compiles every query to `RETURN <the first literal>`. Queries containing `bad` fail.
 #[derive(Default)]
 struct Counting {
     calls: AtomicUsize,

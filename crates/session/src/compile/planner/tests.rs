@@ -1,4 +1,4 @@
-//! The planner's threads with a front end that does not finish some texts by itself.
+//! Planner tests with a front end that never finishes certain queries.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::*;
 
-/// Compiles a text that begins with `endless` until it is interrupted, and every other text at once.
+/// Spins on queries starting with `endless` until interrupted, and compiles all others immediately.
 #[derive(Default)]
 struct Endless {
     under_way: Mutex<HashSet<u64>>,
@@ -24,7 +24,7 @@ impl Frontend for Endless {
         if request.text.starts_with("endless") {
             self.under_way.lock().insert(number);
             while !self.interrupted.lock().contains(&number) {
-                // Short enough to use processor time, and long enough to leave some to the other threads.
+                // Short enough to use CPU time, and long enough to leave some to the other threads.
                 std::thread::sleep(Duration::from_micros(50));
             }
             self.under_way.lock().remove(&number);
@@ -78,7 +78,7 @@ fn start() -> (Arc<Endless>, Planner) {
     (frontend, planner)
 }
 
-/// Asks for texts that never finish, and waits until at least one of them is being compiled.
+/// Submits queries that never finish, and waits until at least one of them is being compiled.
 async fn ask_endlessly(
     frontend: &Endless,
     planner: &Planner,

@@ -18,14 +18,14 @@ use tokio::sync::futures::Notified;
 
 use crate::database::Database;
 
-/// The database that a name stands for.
+/// The result of looking up a database name.
 pub enum DatabaseLookup {
     Open(Arc<Database>),
-    /// The database is in the list, and this node has not opened it yet.
+    /// The database is in the catalog but not yet open on this node.
     Opening(Arc<DatabaseRecord>),
-    /// Other members keep the database. [`placement::located`] tells which.
+    /// Hosted on other members. See [`placement::located`].
     Elsewhere(Arc<DatabaseRecord>),
-    /// The copy on this node must not be used, for this reason.
+    /// The local replica is quarantined for this reason.
     Quarantined(Arc<DatabaseRecord>, Arc<str>),
     Stopped,
     Missing,
@@ -37,7 +37,7 @@ pub enum DatabaseLookup {
 pub struct OpenDatabases {
     pub(super) system: Arc<Database>,
     pub(super) catalog: Arc<SharedCatalog>,
-    /// All open databases, by their names in lower case.
+    /// Keyed by lowercase name.
     open: ArcSwap<BTreeMap<Arc<str>, Arc<Database>>>,
     changed: Notify,
 }
@@ -48,7 +48,7 @@ impl OpenDatabases {
         Self { system, catalog, open, changed: Notify::new() }
     }
 
-    /// Returns the database that a name or alias stands for on this node, in upper or lower case.
+    /// Looks up a name or alias, ignoring case.
     pub fn find(&self, name: &str, node: MemberId, replicas: Option<&Replicas<Tokio>>) -> DatabaseLookup {
         let name =
             if name.chars().any(char::is_uppercase) { name.to_lowercase().into() } else { Cow::from(name) };
@@ -92,7 +92,7 @@ impl OpenDatabases {
         });
     }
 
-    /// Removes a database, and not a later one with its name.
+    /// Removes a database, unless a newer one has taken its name.
     pub fn remove(&self, database: &Arc<Database>) {
         self.update(|open| open.retain(|_, other| !Arc::ptr_eq(other, database)));
     }

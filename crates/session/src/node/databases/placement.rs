@@ -1,11 +1,11 @@
-//! Where a database should be, and where it is.
+//! The desired and actual placement of databases.
 
 use samyama_raft::replicas::{ReplicaStatus, Reports, WantedGroup};
 use samyama_raft::{GroupId, MemberId, RaftStatus};
 use samyama_replica::catalog::DatabaseRecord;
 
-/// Returns the members and the leader of a database, for a node that does not serve it. They are what its leader has last
-/// reported. Without such a report they are the nodes that have a copy, and those that should have one.
+/// Returns the members and leader of a database hosted elsewhere, from its leader's last report. Without a
+/// report, returns the nodes that have or should have a replica.
 pub fn located(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports) -> RaftStatus {
     let group = record.group;
     let WantedGroup { primaries, secondaries, .. } = &record.wanted;
@@ -17,15 +17,15 @@ pub fn located(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports)
     };
     let mut status = cluster.clone();
     status.members.retain_mut(|member| {
-        // This is known of `system` only.
+        // Lag is only known for `system`.
         member.lag_entries = None;
         votes(member.id).map(|votes| member.voter = votes).is_some()
     });
     RaftStatus { leader: led.map(|(leader, _)| leader), ..status }
 }
 
-/// Returns what is still missing until a running database is where it should be, or None if nothing is. A node that does not
-/// answer, or whose copy is quarantined, is only waited for if the database needs it as a new voter.
+/// Describes how a running database falls short of its desired placement, if it does. An unreachable or
+/// quarantined node only counts if it is needed as a new voter.
 pub fn missing(record: &DatabaseRecord, reports: &Reports) -> Option<String> {
     let group = record.group;
     let WantedGroup { primaries, secondaries, .. } = &record.wanted;
@@ -48,7 +48,7 @@ pub fn missing(record: &DatabaseRecord, reports: &Reports) -> Option<String> {
         .map(|node| format!("node {node} has not opened it yet"))
 }
 
-/// Returns whether the preferred leader of a group serves its copy, and does not lead yet.
+/// Returns whether the preferred leader is serving its replica but is not yet the leader.
 pub fn is_transfer_due(group: GroupId, wanted: &WantedGroup, reports: &Reports) -> bool {
     wanted.leader.is_some_and(|preferred| {
         reports.state(preferred, group) == Some(&ReplicaStatus::Online)

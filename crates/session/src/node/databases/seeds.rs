@@ -1,7 +1,7 @@
-//! Seeds: graphs from `samyama import` or `samyama restore`, with which new databases begin (decision 0710).
+//! Seeds: initial graphs for new databases, from `samyama import` or `samyama restore` (decision 0710).
 //!
-//! This node draws the id of a seed, and gives the seed out once. So at most one node ever begins the database that
-//! names this id.
+//! This node generates the seed id and releases the seed only once, so at most one node bootstraps a database
+//! from it.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -16,14 +16,14 @@ use samyama_replica::consensus::random_uuid;
 
 use crate::memory::MemoryManager;
 
-/// A seed for which no database is created within this time is dropped.
+/// An unused seed expires after this time.
 const KEPT_FOR: Duration = Duration::from_secs(300);
 /// The file in a new data directory that has the seed of the default database.
 const FILE: &str = "SEED";
-/// The memory is measured each time when this much of a seed was read.
+/// Memory is measured after every this many bytes read.
 const MEASURED_BYTES: usize = 1 << 20;
 
-/// The seeds that wait for their databases, by id. They are in memory only.
+/// Unclaimed seeds by id, held in memory only.
 #[derive(Clone, Default)]
 pub struct Seeds(Arc<Mutex<BTreeMap<String, View>>>);
 
@@ -49,7 +49,7 @@ impl Seeds {
     }
 }
 
-/// Reads and verifies a seed. Gives up before the memory of the process is full.
+/// Reads and verifies a seed. Aborts before the process runs out of memory.
 pub fn read(input: impl Read, memory: &MemoryManager) -> io::Result<View> {
     let mut input = WithinMemory { input, memory, unmeasured_bytes: 0 };
     let seed = samyama_graph::read_snapshot(&mut input)?;

@@ -1,4 +1,4 @@
-//! What WAIT waits for, after a command about a database.
+//! Implements the WAIT clause of database commands.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,10 +13,10 @@ use crate::node::NodeContext;
 
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(2);
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);
-/// A node that answers and still does not close a database is cut off from the list. If the database cannot commit anything
-/// any more, that node is not waited for any longer.
+/// A reachable node that fails to close a database is not receiving catalog updates. After this time it is
+/// ignored, provided that the database can no longer commit.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// A preferred leader that is slow does not get the leadership, so it is waited for only this long.
+/// A slow preferred leader never receives leadership, so the wait for it is bounded.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What a command with WAIT waits for.
@@ -28,13 +28,14 @@ pub struct Awaited {
 }
 
 impl Awaited {
-    /// This must be called before the command takes effect, because nobody knows the voters of a dropped database.
+    /// Must be called before the command takes effect, because the voters of a dropped database are no longer
+    /// known.
     pub fn new(node_context: &NodeContext, name: Arc<str>, limit: Duration) -> Self {
         Awaited { before: voters(node_context, &name), name, limit }
     }
 }
 
-/// Returns the Raft group of a database and its voters, as far as this node knows them.
+/// Returns a database's Raft group and known voters.
 fn voters(node_context: &NodeContext, name: &str) -> Option<(GroupId, Vec<MemberId>)> {
     let catalog = node_context.catalog();
     let record = catalog.databases.get(catalog.resolve(name))?;
@@ -46,7 +47,7 @@ fn voters(node_context: &NodeContext, name: &str) -> Option<(GroupId, Vec<Member
         DatabaseLookup::Open(database) => database.raft.status().members,
         _ => node_context.located(record).members,
     };
-    // A node that should become a primary has no vote while it waits for its copy.
+    // A future primary is not a voter until its replica is built.
     members.retain(|one| one.voter && reports.state(one.id, group) != Some(&ReplicaStatus::Starting));
     Some((group, members.iter().map(|member| member.id).collect()))
 }
@@ -55,21 +56,21 @@ enum WaitState {
     Done,
     /// Other nodes still have a stopped or dropped database open.
     Closing,
-    /// The leadership is about to be transferred, which would end the client's next transactions.
+    /// The leadership is about to be transferred, which would abort the client's next transactions.
     Transferring,
     Missing(String),
     /// Waiting does not help.
     Impossible(String),
 }
 
-/// Waits until a database has a leader and is on the nodes that should have it, or until it is closed if it was stopped or
+/// Waits until a database has a leader and its desired placement, or until it is closed if it was stopped or
 /// dropped.
 ///
 /// # Errors
-/// What is missing when the time is over.
+/// Describes what is still pending at the timeout.
 pub async fn until_done(node_context: &NodeContext, awaited: &Awaited) -> Result<(), String> {
     let (began, limit, mut pause) = (Instant::now(), awaited.limit, POLL_INTERVAL_MIN);
-    // The statement may have run on another member. This node follows a moment later.
+    // The statement may have run on another member, so catch up first.
     drop(node_context.system().read_index_within(limit).await);
     let mut placed_at = None;
     loop {
@@ -127,8 +128,8 @@ async fn progress(node_context: &NodeContext, awaited: &Awaited) -> WaitState {
     }
 }
 
-/// Returns why a group that was stopped, dropped or replaced may still commit writes, or None if it cannot. Nodes that are cut
-/// off do not know of the command, so a majority of the voters among them would go on.
+/// Returns why a group that was stopped, dropped or replaced may still commit writes, or None if it cannot.
+/// Partitioned nodes have not seen the command and keep committing if they form a quorum.
 fn may_still_commit(
     node_context: &NodeContext,
     group: GroupId,

@@ -1,5 +1,5 @@
-//! Copies the nodes, relationships and paths among the rows of a part, because the statement that asks for them has
-//! another graph.
+//! Detaches the nodes, relationships and paths in a part's rows, because the calling statement runs on a
+//! different graph.
 
 use std::sync::Arc;
 
@@ -73,7 +73,7 @@ fn copy_map(map: &Map, entities: &dyn Entities, memory: &mut OutputMemory) -> Re
     Ok(Arc::new(Map::from_pairs(copies)))
 }
 
-/// Copies one entity, and charges what that has allocated.
+/// Copies one entity and charges for the allocation.
 fn charged(memory: &mut OutputMemory, copy: impl FnOnce() -> Copied) -> Result<Arc<Copied>, OutOfMemory> {
     let before = balance_bytes();
     let copy = Arc::new(copy());

@@ -1,4 +1,4 @@
-//! The graphs of a composite database: its aliases, and the databases that they stand for.
+//! The constituents of a composite database: its aliases and their targets.
 
 use std::sync::Arc;
 
@@ -9,13 +9,12 @@ use samyama_raft::GroupId;
 use crate::node::NodeContext;
 use crate::security::may_access;
 
-/// A graph of a composite database.
 pub(super) struct Graph {
-    /// The name with that of the composite database, such as `shop.europe`.
+    /// The qualified name, such as `shop.europe`.
     pub name: Arc<str>,
     /// The name of its database.
     pub database: Arc<str>,
-    /// The Raft group of that database. A later database with the same name has another one.
+    /// The database's Raft group, which is unique even if the name is reused.
     pub group: GroupId,
 }
 

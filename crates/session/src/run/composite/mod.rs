@@ -1,6 +1,6 @@
-//! Runs statements on composite databases. What stands behind USE is a statement of its own for the database of that
-//! graph, and runs there like any other: with the user's rights, within the same limits, on the leader if it writes.
-//! The rest of the query has no graph. It runs on this node, and works with the rows that come back.
+//! Runs statements on composite databases. Each USE subquery runs as an ordinary statement on its
+//! constituent: with the user's privileges and limits, and on the leader if it writes. The rest of the query
+//! runs locally, without a graph, on the returned rows.
 
 mod copies;
 mod graphs;
@@ -31,7 +31,8 @@ use crate::node::resources::SessionClient;
 pub use self::copies::copy_row;
 pub use self::transaction::CompositeTransaction;
 
-/// Returns the connection as other members are to see it. The values that they send have to be complete, whatever the client speaks.
+/// Returns the connection info to present to other members, so that they send lossless values regardless of
+/// the client's protocol version.
 fn complete_values(info: &ConnectionInfo) -> Arc<ConnectionInfo> {
     Arc::new(ConnectionInfo {
         version: (Version::NEWEST.major, Version::NEWEST.minor),
@@ -61,8 +62,8 @@ impl ClientSession {
         CompositeTransaction::new(&settings.database.name, client, options, settings.deadline)
     }
 
-    /// Starts a statement on a composite database. One that only reads sends its rows while they are made. One that
-    /// writes runs to its end first and, without an open transaction, is committed.
+    /// Starts a composite statement. A read streams its rows. A write first runs to completion and, outside
+    /// an explicit transaction, commits.
     pub(super) async fn start_on_composite(&mut self, pending: Box<Pending>) -> Result<ResultState, Failure> {
         let settings = Arc::clone(&pending.admitted.settings);
         let (transaction, began_ns) = match &self.open {
@@ -93,7 +94,7 @@ impl ClientSession {
         let published = settings.database.published();
         let running = async {
             if is_write {
-                // An open result may ask a graph later on, and must not see there what this statement has written.
+                // An open result may query a graph later and must not see this statement's writes.
                 for result in self.results.values_mut() {
                     if let ResultState::Running(earlier) = result {
                         earlier.rows.gather(bytes_max).await?;
@@ -118,7 +119,7 @@ impl ClientSession {
         }
         if is_write && is_alone {
             running.security.check_current().map_err(|error| of_execution(&error, false))?;
-            // A client that has sent a write has to be told what became of it, so this is not interrupted.
+            // Not interruptible, because the client must learn the outcome of its write.
             running.bookmark = transaction.commit().await?;
         } else if is_alone {
             running.composite = Some(transaction);

@@ -1,5 +1,5 @@
-//! One graph of a transaction on a composite database: an open transaction on the database of that graph. A task
-//! serves it, so that several graphs work at the same time.
+//! One part of a composite transaction: an open transaction on a constituent. Each part has its own task so
+//! that parts run concurrently.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,10 +24,10 @@ use crate::limits::{GRAPH_PULL_ROWS, TRANSCRIPT_BYTES_MAX, TRANSCRIPT_STATEMENTS
 use crate::run::summary::counters_of;
 use crate::shares::memory::{Charge, TenantMemory, Unsent};
 
-/// How often a thread that waits for rows looks whether its statement is to end.
+/// How often to check for cancellation while waiting for rows.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Memory is taken each time when rows of this size have arrived.
+/// Memory for incoming rows is reserved in increments of this size.
 const UNRESERVED_BYTES_MAX: usize = 256 << 10;
 
 /// A statement for a part.
@@ -35,7 +35,7 @@ pub(super) struct PartQuery {
     pub text: Arc<str>,
     pub parameters: Arc<Map>,
     pub writes: bool,
-    /// The memory of large parameters, while the statement waits for its turn.
+    /// The reservation for large parameters while the statement is queued.
     pub reserved: Option<Reservation>,
 }
 
@@ -45,7 +45,7 @@ impl PartQuery {
     }
 }
 
-/// What was read in a part, so that it can be read again.
+/// A record of a read in a part, kept for replay.
 struct PartResult {
     text: Arc<str>,
     parameters: Arc<Map>,
@@ -59,23 +59,23 @@ enum Command {
         number: u64,
         asked: PartQuery,
         answer: PartReply,
-        /// Whether it belongs into the transcript.
+        /// Whether to record it in the transcript.
         is_kept: bool,
     },
     Pull(u64),
     Abandon(u64),
-    /// Sends all rows that the open results still have, and then what was read.
+    /// Drains all open results, then sends the transcript.
     Finish(oneshot::Sender<Vec<PartResult>>),
     Commit(oneshot::Sender<Result<Arc<str>, Failure>>),
 }
 
 type PartReply = mpsc::UnboundedSender<Result<PartMessage, Failure>>;
 
-/// Some rows of an answer.
+/// A batch of result rows.
 struct PartMessage {
     rows: Vec<Vec<Value>>,
     has_more: bool,
-    /// Counts the rows in the memory of the process until they are taken.
+    /// Accounts for the rows until they are consumed.
     unsent: Vec<Unsent>,
 }
 
@@ -85,20 +85,20 @@ pub(super) struct Part {
     interrupt: Arc<dyn Fn() + Send + Sync>,
     /// The number of statements so far.
     next: u64,
-    /// The size of their texts and parameters.
+    /// The total size of their queries and parameters.
     asked_bytes: usize,
 }
 
 impl Drop for Part {
     fn drop(&mut self) {
-        // What runs there ends at once. The task ends when nobody can send a command any more.
+        // Cancel any running statement. The task exits when all command senders are dropped.
         (self.interrupt)();
     }
 }
 
 impl Part {
-    /// Opens a transaction. `earlier` is one that has only read the same graph. The new one first reads the
-    /// same again, and fails if the answers are others now.
+    /// Opens a transaction. If `earlier` is a read-only transaction on the same graph, its reads are replayed
+    /// first and must return the same results.
     pub fn open(
         memory: &Arc<TenantMemory>,
         place: PartLocation,
@@ -134,19 +134,19 @@ impl Part {
             self.asked_bytes += asked.memory_bytes();
         }
         let is_kept = !asked.writes && !self.has_read_too_much();
-        // If the task is gone, the rows say so.
+        // If the task has exited, the row stream reports it.
         drop(self.commands.send(Command::Run { number, asked, answer, is_kept }));
         let (commands, runtime) = (self.commands.clone(), Handle::current());
         Box::new(PartRows { number, commands, pieces, runtime, in_use: Vec::new(), is_over: false })
     }
 
-    /// Returns whether it has read too much to read it all again.
+    /// Returns whether its reads are too large to replay.
     pub fn has_read_too_much(&self) -> bool {
         self.next > TRANSCRIPT_STATEMENTS_MAX as u64 || self.asked_bytes > TRANSCRIPT_BYTES_MAX
     }
 
-    /// Ends a transaction that has only read, and returns what it has read. Results that are still open get all
-    /// their rows first, so that they can be read on.
+    /// Ends a read-only transaction and returns its transcript. Open results are buffered first so that they
+    /// remain readable.
     async fn finish(self) -> Result<Vec<PartResult>, Failure> {
         let (reply, finished) = oneshot::channel();
         drop(self.commands.send(Command::Finish(reply)));
@@ -194,7 +194,7 @@ impl GraphRows for PartRows {
         })?;
         self.is_over = !piece.has_more;
         if piece.has_more {
-            // The next rows are made while these are used.
+            // Prefetch the next batch.
             drop(self.commands.send(Command::Pull(self.number)));
         }
         self.in_use = piece.unsent;
@@ -210,16 +210,16 @@ impl Drop for PartRows {
     }
 }
 
-/// Takes the rows of one pull.
+/// Collects the rows of one pull.
 struct Received {
     rows: Vec<Vec<Value>>,
     memory: Arc<TenantMemory>,
-    /// Pays for a row while it is copied or decoded.
+    /// Accounts for a row while it is copied or decoded.
     output: OutputMemory,
     unsent: Vec<Unsent>,
     /// The size of the rows that `unsent` does not cover yet.
     bytes: usize,
-    /// Why no more rows are taken.
+    /// Why no more rows are accepted.
     refusal: Option<Failure>,
     seen: Seen,
     reader: RecordReader,
@@ -242,7 +242,7 @@ impl Received {
         }
     }
 
-    /// Takes the memory for the newest rows.
+    /// Reserves memory for the newest rows.
     fn reserve(&mut self) -> Result<(), Failure> {
         match self.memory.unsent(std::mem::take(&mut self.bytes)) {
             Ok(unsent) => self.unsent.push(unsent),
@@ -276,7 +276,7 @@ impl RecordSink for Received {
         self.push(row.ok());
     }
 
-    /// Another member has made this record.
+    /// Receives a record encoded by another member.
     fn raw(&mut self, record: &[u8]) {
         let row = self.reader.read(record, &mut self.output);
         self.push(row.ok());
@@ -294,27 +294,27 @@ impl RecordSink for Received {
     }
 }
 
-/// A result that is not read to its end.
+/// A partially consumed result.
 struct OpenResult {
-    /// The number of the result where it is open.
+    /// The result id in the session that runs it.
     result: Option<i64>,
     answer: PartReply,
     writes: bool,
-    /// The place in the transcript, if the statement is there.
+    /// The statement's index in the transcript, if recorded.
     told: Option<usize>,
     seen: Seen,
 }
 
-/// Serves one part in a task of its own.
+/// Serves one part in a separate task.
 struct PartServer {
     memory: Arc<TenantMemory>,
     place: PartLocation,
     open: BTreeMap<u64, OpenResult>,
-    /// The statements that have read. A transaction that writes to the part later reads all of this again.
+    /// The reads so far, replayed if the transaction later writes to this part.
     transcript: Vec<PartResult>,
     /// What all statements of the transaction have changed.
     counters: Arc<Mutex<Counters>>,
-    /// Why the transaction cannot go on.
+    /// Why the transaction cannot continue.
     failure: Option<Failure>,
 }
 
@@ -351,7 +351,7 @@ impl PartServer {
                         Some(failure) => Err(failure),
                         None => self.place.commit().await,
                     };
-                    // It does not matter if nobody waits for it any more.
+                    // The caller may have stopped waiting.
                     drop(reply.send(committed));
                 }
             }
@@ -395,7 +395,7 @@ impl PartServer {
             return;
         }
         if answer.is_closed() && !asked.writes {
-            // It was sent ahead, and its query has ended since, for example at a LIMIT.
+            // It was prefetched, but its query has since finished, for example at a LIMIT.
             return;
         }
         let charge = match is_kept.then(|| self.memory.charge(asked.memory_bytes())).transpose() {
@@ -417,8 +417,7 @@ impl PartServer {
         }
     }
 
-    /// Sends the next rows of a result. A statement that writes runs to its end or to its failure, whoever
-    /// reads its rows.
+    /// Sends the next rows of a result. A write runs to completion even if its rows are not consumed.
     async fn pull(&mut self, number: u64) {
         let Some(mut open) = self.open.remove(&number) else { return };
         if let Some(failure) = &self.failure {
@@ -435,7 +434,7 @@ impl PartServer {
             }
             let piece = self.piece(reply, received);
             let has_failed = piece.is_err();
-            // Nothing may be committed after a write has failed, even if nobody has looked at its result.
+            // A failed write must prevent the commit, even if its result was never read.
             if open.writes || self.place.ends_at_any_failure() {
                 self.failure = piece.as_ref().err().cloned();
             }

@@ -1,5 +1,5 @@
-//! Where a part of a composite transaction is open: in a session on this node, or on another member if this node does
-//! not keep the database.
+//! Where a part of a composite transaction is open: in a session on this node, or on another member if this
+//! node does not host the database.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -45,7 +45,7 @@ impl PartLocation {
         }
     }
 
-    /// Takes at most `n` rows of a result, or all if that is None.
+    /// Pulls up to `n` rows, or all if None.
     pub async fn pull<R: RecordSink>(
         &mut self,
         result: Option<i64>,
@@ -89,7 +89,7 @@ impl PartLocation {
         }
     }
 
-    /// Ends everything that is open. A connection to another member is closed, which does the same there.
+    /// Aborts all open work. For a remote part, closing the connection has that effect.
     pub async fn end(&mut self) {
         if let PartLocation::Here(session) = self {
             session.reset().await;
@@ -103,7 +103,7 @@ pub(super) struct Remote {
     pub info: Arc<ConnectionInfo>,
     pub principal: Principal,
     pub memory: Arc<TenantMemory>,
-    /// The members that may have the transaction, in the order in which they are tried.
+    /// The candidate members, in the order to try them.
     pub members: Vec<MemberId>,
     pub bookmark_prefix: Arc<str>,
     pub open: Option<OpenForward>,
@@ -111,8 +111,8 @@ pub(super) struct Remote {
 
 pub(super) struct OpenForward {
     forward: ForwardConnection,
-    /// A forwarding connection breaks off when another node leads. A part stays where it is open, so the place in this channel does
-    /// not change.
+    /// A forwarding connection aborts when the leader changes. A part stays on its member, so this channel's
+    /// value is constant.
     _place: watch::Sender<Option<MemberId>>,
     /// The number of statements so far.
     result: usize,
@@ -120,7 +120,7 @@ pub(super) struct OpenForward {
 }
 
 impl Remote {
-    /// Opens the transaction on the first member that takes it. One that may write has to be on the leader.
+    /// Opens the transaction on the first member that accepts it. A write transaction requires the leader.
     async fn begin<R: RecordSink>(
         &mut self,
         options: &TransactionOptions,
@@ -164,7 +164,7 @@ impl Remote {
             .open(node, &self.principal, &self.info, bookmark_prefix, place.subscribe(), &self.memory)
             .await?;
         forward.begin(options)?;
-        // The member looks for the database, and whether it leads, with the first statement.
+        // The member only checks the database and its leadership on the first statement.
         forward.run("RETURN 1", &Map::new(), None)?;
         forward.pull(0, None, true, records, &mut Seen::default(), Seen::default()).await?;
         Ok(OpenForward { forward, _place: place, result: 1, is_read_only: options.read_only })

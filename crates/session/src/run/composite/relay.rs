@@ -1,7 +1,7 @@
 //! Runs calls of a procedure on the leader of its database, wherever their statement runs (decision 0810).
 //!
-//! The graph catalog of `gds.*` is in the memory of the leader. A follower relays each call as a read of its own, for the same
-//! user, in the way in which a composite database asks a graph on another member.
+//! The graph catalog of `gds.*` is in the memory of the leader. A follower relays each call as a separate
+//! read for the same user, like a composite query on a remote constituent.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::node::resources::SessionState;
 
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A procedure that runs on the leader. Its arguments have the ids of nodes in place of the nodes.
+/// A procedure that runs on the leader. Node arguments are replaced with their ids.
 pub struct OnLeader(pub Arc<dyn SessionProcedure>);
 
 impl SessionProcedure for OnLeader {
@@ -52,7 +52,8 @@ impl SessionProcedure for OnLeader {
     }
 }
 
-/// Returns None if the value has no node. The id of a node of another database means nothing here, so that node stays.
+/// Returns None if the value contains no nodes. Nodes from other databases are left as is, because their ids
+/// are meaningless here.
 fn nodes_as_ids(value: &Value, context: &mut dyn ProcedureContext) -> Result<Option<Value>, ExecError> {
     context.step()?;
     let mut convert_all =
@@ -95,7 +96,7 @@ enum LeaderPlace {
     There(MemberId),
 }
 
-/// Waits for the end of an election as long as a read would.
+/// Waits for an election, up to the read timeout.
 fn find_leader(session: &SessionState, context: &dyn ProcedureContext) -> Result<LeaderPlace, ExecError> {
     let SessionState { database, node_context, .. } = session;
     let until = Instant::now() + node_context.settings.read_timeout;
@@ -115,15 +116,15 @@ fn find_leader(session: &SessionState, context: &dyn ProcedureContext) -> Result
 /// Returns whether this node leads the database of a call.
 ///
 /// # Errors
-/// No node leads.
+/// There is no leader.
 pub fn is_on_leader(session: &SessionState, context: &dyn ProcedureContext) -> Result<bool, ExecError> {
     Ok(matches!(find_leader(session, context)?, LeaderPlace::Here(_)))
 }
 
-/// Returns what this node keeps for the database as long as its present leadership lasts. The first call makes it.
+/// Returns the database's lazily created leader state, which lives as long as the current leadership.
 ///
 /// # Errors
-/// This node does not lead any more.
+/// This node is no longer the leader.
 pub fn leader_state(
     session: &SessionState,
     context: &dyn ProcedureContext,
@@ -147,7 +148,7 @@ pub fn leader_state(
             _ = ready.wait_for(|now| now.is_none_or(|(now, _)| now != leadership)) => {}
             () = replica.closed() => {}
         }
-        // Freeing it takes long, and may need Python's interpreter.
+        // Freeing it is slow and may need the GIL.
         tokio::task::spawn_blocking(move || drop(owned));
     });
     Ok(state)
@@ -160,7 +161,7 @@ fn relay(
     context: &dyn ProcedureContext,
 ) -> Result<Box<dyn RowCursor>, ExecError> {
     let declaration = context.declaration();
-    // The member that has forwarded a call looks for the leader itself, so no call goes in a circle.
+    // The forwarding member finds the leader itself, which prevents forwarding loops.
     let client =
         session.client.as_ref().filter(|client| client.info.forwarded_by.is_none() && !declaration.commits);
     let (Some(client), Some(memory)) = (client, &session.memory) else { return Err(as_error(no_leader())) };
@@ -195,11 +196,11 @@ fn relay(
     Ok(Box::new(RelayedRows { rows, part: Some(part) }))
 }
 
-/// Returns the metadata of the statement's transaction. A call that projects gets the statement's graph as its moment, because
-/// the statement could not find the nodes that the leader has created since. That needs a history.
+/// Returns the transaction metadata. A projection is pinned to the statement's snapshot, because the
+/// statement could not resolve nodes that the leader created later. This requires history.
 fn metadata_of(session: &SessionState, arguments: &[Value], context: &dyn ProcedureContext) -> Arc<Map> {
     let metadata = session.transaction.metadata();
-    // A map in place of the name of a projection describes one for this call.
+    // A map instead of a projection name defines an anonymous projection.
     let projects = context.declaration().projects_graph || matches!(arguments.first(), Some(Value::Map(_)));
     if !projects {
         return metadata;
@@ -235,7 +236,7 @@ fn call_of(declaration: &Declaration, context: &dyn ProcedureContext) -> String 
     )
 }
 
-/// Dropping the part ends the call on the leader.
+/// Dropping the part cancels the call on the leader.
 struct RelayedRows {
     rows: Box<dyn GraphRows>,
     part: Option<Part>,
@@ -259,7 +260,8 @@ impl RowCursor for RelayedRows {
     }
 }
 
-/// The leader has copied the nodes of a path from its present graph. The statement must see them as they are in its own.
+/// The leader copied the path's nodes from its current graph, but the statement must see them as of its own
+/// snapshot.
 fn with_own_nodes(parts: &[Arc<Copied>], context: &mut dyn ProcedureContext) -> Result<Value, ExecError> {
     let own = |part: &Arc<Copied>| {
         context.step()?;

@@ -1,8 +1,7 @@
 //! A transaction on a composite database. It has an open transaction in each graph that it has used.
 //!
-//! Each graph that it only reads shows one state until the end. It can write to one graph. If it has read that one
-//! before, it reads the same there again, on the leader and together with the write, and fails if something has
-//! changed.
+//! It reads each graph from a fixed snapshot and can write to one graph. Earlier reads of that graph are
+//! replayed on the leader in the write transaction, which fails if their results changed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +27,7 @@ use crate::node::resources::SessionClient;
 use crate::run::{ContainedSession, SessionFactory};
 use crate::shares::memory::TenantMemory;
 
-/// What the sessions for the parts need.
+/// The client state needed to open a session for each part.
 pub(super) struct PartClient {
     pub node_context: Arc<NodeContext>,
     pub caller: SessionClient,
@@ -40,14 +39,14 @@ pub(super) struct PartClient {
 struct OpenParts {
     reading: BTreeMap<Arc<str>, Part>,
     writing: Option<Writing>,
-    /// The group for which each name of a graph or a database stood when it was first used. ALTER ALIAS and CREATE OR
-    /// REPLACE DATABASE can change that at any time.
+    /// The group that each graph or database name resolved to on first use. ALTER ALIAS and CREATE OR REPLACE
+    /// DATABASE can change that at any time.
     groups: BTreeMap<Arc<str>, GroupId>,
 }
 
 /// The part to which the transaction writes.
 struct Writing {
-    /// The name of its database, and that of the graph.
+    /// The database name and the graph name.
     database: Arc<str>,
     graph: Arc<str>,
     part: Part,
@@ -58,7 +57,7 @@ pub struct CompositeTransaction {
     /// The name of the composite database.
     name: Arc<str>,
     client: PartClient,
-    /// The options as the client has sent them, and the id of its session.
+    /// The client's options, plus its session id.
     options: TransactionOptions,
     deadline: Option<Instant>,
     parts: Mutex<OpenParts>,
@@ -119,7 +118,7 @@ impl CompositeTransaction {
         let options = TransactionOptions {
             database: Some(Arc::clone(database)),
             read_only,
-            // 0 means that this sets no limit.
+            // 0 means no limit.
             timeout_ms: Some(self.deadline.map_or(0, |deadline| left(deadline).max(1))),
             ..self.options.clone()
         };

@@ -16,13 +16,13 @@ pub struct KeySet(Vec<PublicKey>);
 
 #[derive(Deserialize)]
 struct Document {
-    /// Each key is read by itself, because a key of a new kind must not make the others useless.
+    /// Keys are parsed individually so that an unsupported key type does not invalidate the set.
     keys: Vec<serde_json::Value>,
 }
 
 impl KeySet {
     /// # Errors
-    /// The text is no set of keys, or none of them can check a signature.
+    /// The input is not a key set or contains no usable verification key.
     pub fn parse(text: &[u8]) -> Result<Self, String> {
         let document: Document = serde_json::from_slice(text)
             .map_err(|error| format!("expected a JSON Web Key Set such as {{\"keys\": [...]}}: {error}"))?;
@@ -37,7 +37,7 @@ impl KeySet {
         self.0.is_empty()
     }
 
-    /// Returns the key that a token names. A token may leave the name out if only one key fits.
+    /// Returns the key for a token. The key id may be omitted if only one key matches.
     pub fn find(&self, header: &Header) -> Option<&PublicKey> {
         let is_named = |key: &&PublicKey| header.kid.is_none() || key.id == header.kid;
         let mut fitting = self.0.iter().filter(|key| key.algorithms.contains(&header.alg)).filter(is_named);
@@ -46,7 +46,7 @@ impl KeySet {
     }
 }
 
-/// Returns a key if it is a public one for signatures.
+/// Returns the key if it is a public signature key.
 fn usable(value: serde_json::Value) -> Option<PublicKey> {
     let jwk: Jwk = serde_json::from_value(value).ok()?;
     if jwk.common.public_key_use == Some(PublicKeyUse::Encryption) {
@@ -59,7 +59,7 @@ fn usable(value: serde_json::Value) -> Option<PublicKey> {
         AlgorithmParameters::OctetKeyPair(key) if key.curve == EllipticCurve::Ed25519 => {
             vec![Algorithm::EdDSA]
         }
-        // Among them are secrets, with which everybody who can check a token could also make one.
+        // This includes symmetric keys, which would let any verifier forge tokens.
         _ => return None,
     };
     if let Some(only) = jwk.common.key_algorithm {
@@ -107,7 +107,7 @@ mod tests {
             }
         }
         assert!(!finds(Algorithm::HS256, Some("any")), "a public key is no secret");
-        // Without a name, the algorithm has to leave no choice.
+        // Without a key id, the algorithm must match exactly one key.
         assert!(finds(Algorithm::ES256, None) && finds(Algorithm::RS256, None));
         assert!(!finds(Algorithm::PS256, None) && !finds(Algorithm::EdDSA, None));
     }

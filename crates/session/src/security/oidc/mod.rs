@@ -1,8 +1,8 @@
-//! Checks the tokens of an identity provider (OpenID Connect): JSON Web Tokens that the provider has signed.
+//! Verifies JSON Web Tokens signed by an OpenID Connect provider.
 //!
-//! `jsonwebtoken` does the checking, `signatures.rs` gives it the cryptography, `keys.rs` the right key, and
-//! `source.rs` finds out which keys the provider has. Nothing in a token is believed before its signature was
-//! checked, except the name of its key. In particular, the node never asks an address that a token contains.
+//! `jsonwebtoken` validates tokens, `signatures.rs` supplies the cryptography, `keys.rs` selects the key, and
+//! `source.rs` loads the provider's keys. Only the key id is used before the signature is verified. In
+//! particular, URLs in a token are never fetched.
 
 mod keys;
 mod signatures;
@@ -21,26 +21,25 @@ use serde_json::{Map, Value};
 use self::source::KeySource;
 use crate::failures;
 
-/// The largest size of a token. Those with many groups have some kilobytes.
+/// The maximum token size. Tokens with many groups take a few kilobytes.
 const TOKEN_BYTES_MAX: usize = 32 * 1024;
 const NAME_BYTES_MAX: usize = 256;
-/// How far the clocks of the provider and of this node may differ.
+/// The tolerated clock skew between the provider and this node.
 const CLOCK_TOLERANCE_S: u64 = 30;
 
-/// What a token says.
+/// The claims of a verified token.
 #[derive(Debug)]
 pub struct Proven {
     pub user: Arc<ExternalUser>,
-    /// The time from which the token is not accepted any more, in nanoseconds since the epoch.
+    /// The expiry, in nanoseconds since the epoch.
     pub until_ns: i128,
 }
 
-/// Why a token is refused.
 #[derive(Debug)]
 pub struct Refused {
-    /// What the client is told. It does not say what is wrong with the token.
+    /// The client-facing failure, which omits the reason.
     pub failure: Failure,
-    /// What the audit log says.
+    /// The detailed reason, for the audit log.
     pub why: String,
 }
 
@@ -50,7 +49,7 @@ impl Refused {
     }
 }
 
-/// Knows which tokens are accepted, and what they mean.
+/// Verifies tokens and extracts their claims.
 pub struct TokenVerifier {
     keys: KeySource,
     validation: Validation,
@@ -60,7 +59,7 @@ pub struct TokenVerifier {
 }
 
 impl TokenVerifier {
-    /// Returns None if the configuration names no identity provider.
+    /// Returns None if no identity provider is configured.
     ///
     /// # Errors
     /// The keys cannot be read from their file.
@@ -84,7 +83,7 @@ impl TokenVerifier {
         }))
     }
 
-    /// Reads the keys of the provider again and again.
+    /// Refreshes the provider's keys periodically.
     pub async fn follow(self: Arc<Self>) {
         self.keys.follow().await;
     }
@@ -92,7 +91,7 @@ impl TokenVerifier {
     /// Checks a token.
     ///
     /// # Errors
-    /// It is refused.
+    /// The token is rejected.
     pub async fn check(&self, token: &str) -> Result<Proven, Refused> {
         if token.len() > TOKEN_BYTES_MAX {
             return Err(Refused::new(format!("the token has more than {TOKEN_BYTES_MAX} bytes")));
@@ -134,7 +133,7 @@ impl TokenVerifier {
     }
 }
 
-/// Returns the refusal for a token that `jsonwebtoken` does not accept. It checks the signature first.
+/// Converts a `jsonwebtoken` error. That library verifies the signature first.
 fn refused(error: Error) -> Refused {
     let refused = Refused::new(of_token(&error));
     match error.kind() {

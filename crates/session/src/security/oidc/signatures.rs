@@ -1,7 +1,6 @@
 //! Lets `jsonwebtoken` check signatures with `ring`, the cryptography that the node uses for everything else.
 //!
-//! Only algorithms with a public and a private key are there. So nobody can sign a token with a secret that is
-//! really a public key.
+//! Only asymmetric algorithms are supported, which prevents using a public key as an HMAC secret.
 
 use jsonwebtoken::crypto::{CryptoProvider, JwtVerifier, KeyUtils};
 use jsonwebtoken::errors::{ErrorKind, Result};
@@ -17,17 +16,17 @@ use ring::signature::{
 static PROVIDER: CryptoProvider = CryptoProvider {
     signer_factory: |_, _| Err(ErrorKind::UnsupportedAlgorithm.into()),
     verifier_factory: verifier,
-    // These are for making keys, which the node does not do.
+    // Key generation is not needed.
     key_utils: KeyUtils::new_unimplemented(),
 };
 
-/// Has to be called before `jsonwebtoken` checks a token.
+/// Must be called before `jsonwebtoken` checks a token.
 pub fn install() {
-    // It fails if another node of this process has done it already.
+    // Fails harmlessly if another node in this process already installed it.
     let _ = PROVIDER.install_default();
 }
 
-/// How `ring` names an algorithm. Its RSA keys consist of two numbers.
+/// A `ring` algorithm. RSA keys are given as modulus and exponent.
 #[derive(Clone, Copy)]
 enum Method {
     Rsa(&'static RsaParameters),
@@ -66,7 +65,7 @@ impl Verifier<Vec<u8>> for Signature {
     fn verify(&self, message: &[u8], signature: &Vec<u8>) -> std::result::Result<(), Error> {
         let checked = match (self.method, self.key.kind()) {
             (Method::Rsa(parameters), DecodingKeyKind::RsaModulusExponent { n, e }) => {
-                // Some providers write a zero in front, which `ring` does not accept.
+                // Some providers add a leading zero, which `ring` does not accept.
                 let n = &n[n.iter().take_while(|byte| **byte == 0).count()..];
                 RsaPublicKeyComponents { n, e }.verify(parameters, message, signature)
             }

@@ -1,7 +1,7 @@
-//! Where the keys of the identity provider come from: a file, or an address that the node asks.
+//! Loads the identity provider's keys from a file or URL.
 //!
-//! They are read at regular intervals, and when a token names a key that is not known yet. Strangers can cause the
-//! second, so there is a pause between two readings, and all who wait share one.
+//! Keys are refreshed periodically and when a token has an unknown key id. Unauthenticated clients can
+//! trigger the latter, so refreshes are rate-limited and coalesced.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use ureq::http::StatusCode;
 use super::keys::KeySet;
 use crate::sources::web_agent;
 
-/// The largest size of a set of keys. Those of large providers have some ten kilobytes.
+/// The maximum key set size. Large providers use tens of kilobytes.
 const KEYS_BYTES_MAX: u64 = 1024 * 1024;
 /// The time limit for one request.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,7 +28,7 @@ enum Origin {
 }
 
 impl Origin {
-    /// The interval at which the keys are read again. A key that the provider has withdrawn is accepted for so long.
+    /// The refresh interval, which bounds how long a revoked key is accepted.
     fn interval(&self) -> Duration {
         match self {
             Self::File(_) => Duration::from_secs(5),
@@ -36,7 +36,7 @@ impl Origin {
         }
     }
 
-    /// The shortest time between two readings.
+    /// The minimum time between refreshes.
     fn pause(&self) -> Duration {
         match self {
             Self::File(_) => Duration::from_secs(1),
@@ -57,14 +57,14 @@ impl Origin {
 
 fn fetch(url: &str, agent: &Agent) -> Result<Vec<u8>, ureq::Error> {
     let mut response = agent.get(url).config().timeout_global(Some(FETCH_TIMEOUT)).build().call()?;
-    // A redirect is not followed: only the address in the configuration is asked.
+    // Redirects are not followed: only the configured URL is fetched.
     if response.status() != StatusCode::OK {
         return Err(ureq::Error::StatusCode(response.status().as_u16()));
     }
     response.body_mut().with_config().limit(KEYS_BYTES_MAX).read_to_vec()
 }
 
-/// How the keys were read last.
+/// The result of the last refresh.
 #[derive(Default)]
 struct Reading {
     ended: Option<Instant>,
@@ -82,8 +82,8 @@ pub struct KeySource {
 }
 
 impl KeySource {
-    /// Reads the keys, if they are in a file. An address is asked later, so that a node also starts while the
-    /// provider is away.
+    /// Loads keys from a file immediately. A URL is fetched later so that the node can start while the
+    /// provider is down.
     ///
     /// # Errors
     /// The file has no keys.
@@ -101,7 +101,7 @@ impl KeySource {
         Ok(Self { name, origin: Arc::new(origin), keys: ArcSwap::from_pointee(keys), last: Mutex::default() })
     }
 
-    /// Returns the keys, after reading them again if the one that a token names is not among them.
+    /// Returns the keys, refreshing them first if the token's key is unknown.
     pub async fn keys_for(&self, header: &Header) -> Arc<KeySet> {
         if self.keys.load().find(header).is_none() {
             self.renew().await;
@@ -109,7 +109,7 @@ impl KeySource {
         self.keys.load_full()
     }
 
-    /// Reads the keys again and again.
+    /// Refreshes the keys periodically.
     pub async fn follow(&self) {
         loop {
             self.renew().await;
@@ -117,7 +117,7 @@ impl KeySource {
         }
     }
 
-    /// Reads the keys, unless that was done a moment ago. If it fails, the old ones stay in use.
+    /// Refreshes the keys unless they were just refreshed. On failure, the old keys stay in use.
     async fn renew(&self) {
         let mut last = self.last.lock().await;
         if last.ended.is_some_and(|ended| ended.elapsed() < self.origin.pause()) {
