@@ -185,6 +185,6 @@ mod tests {
         assert_eq!(read(&[0]), Ok(Some(0)));
         assert_eq!(read(&[0xFF, 0x01]), Ok(Some(255)));
         assert_eq!(read(&[0x80, 0x80]), Ok(None));
-        assert!(read(&[0x80; 6]).is_err(), "a number without end is refused");
+        assert!(read(&[0x80; 6]).is_err(), "an unterminated varint is rejected");
     }
 }

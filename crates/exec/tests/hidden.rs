@@ -180,7 +180,7 @@ fn restricted_results_match_a_graph_without_hidden_data() {
 
 #[test]
 fn writes_obey_privileges_and_errors_leak_nothing() {
-    let answers: Vec<_> = queries()
+    let results: Vec<_> = queries()
         .into_iter()
         .filter(|(text, _)| text.contains("CREATE") || text.contains(" SET ") || text.contains("DELETE"))
         .map(|(text, plan)| {
@@ -196,7 +196,7 @@ fn writes_obey_privileges_and_errors_leak_nothing() {
         })
         .collect();
     let expected = include_str!("fixtures/hidden_changes.txt").trim_end();
-    assert_eq!(answers.join("\n"), expected, "if this is intended, update hidden_changes.txt");
+    assert_eq!(results.join("\n"), expected, "if this is intended, update hidden_changes.txt");
 }
 
 /// A uniqueness constraint holds for hidden nodes, too. Its error does not show them.

@@ -94,10 +94,10 @@ proptest! {
     #[test]
     fn a_predicate_holds_fails_or_is_null(a in value(), items in prop::collection::vec(value(), 0..4)) {
         let found = text(&binary(constant(&a), B::In, constant(&Value::from(items.clone()))));
-        let answers: Vec<_> = items.iter().map(|item| equals(&a, item)).collect();
-        let expected = if answers.contains(&Some(true)) {
+        let results: Vec<_> = items.iter().map(|item| equals(&a, item)).collect();
+        let expected = if results.contains(&Some(true)) {
             "true"
-        } else if answers.contains(&None) {
+        } else if results.contains(&None) {
             "null"
         } else {
             "false"

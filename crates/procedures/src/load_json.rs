@@ -32,11 +32,11 @@ fn load(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     }
     let text = read_all(context.open_file(url), context)?;
     context.ensure_memory(parsed_bytes(&text))?;
-    let refuse = |reason: String| failed(context, &reason);
+    let reject = |reason: String| failed(context, &reason);
     let mut found = Vec::new();
     for document in serde_json::Deserializer::from_slice(&text).into_iter::<serde_json::Value>() {
-        let document = document.map_err(|error| refuse(format!("{url}: {error}")))?;
-        add(from_json(document).map_err(refuse)?, &mut found);
+        let document = document.map_err(|error| reject(format!("{url}: {error}")))?;
+        add(from_json(document).map_err(reject)?, &mut found);
     }
     rows(found)
 }

@@ -20,7 +20,7 @@ impl OptionMap {
         Self { procedure: context.declaration().name.clone(), unread, known: Vec::new() }
     }
 
-    fn refuse(&self, reason: &str) -> ExecError {
+    fn reject(&self, reason: &str) -> ExecError {
         ExecError::call_failed("procedure", &self.procedure, reason)
     }
 
@@ -33,7 +33,7 @@ impl OptionMap {
     ) -> Result<Option<T>, ExecError> {
         self.known.push(key);
         let Some(value) = self.unread.remove(key).filter(|value| !value.is_null()) else { return Ok(None) };
-        let wrong = || self.refuse(&format!("`{key}` must be {expected}, got {:.100}", excerpt(&value)));
+        let wrong = || self.reject(&format!("`{key}` must be {expected}, got {:.100}", excerpt(&value)));
         convert(&value).map(Some).ok_or_else(wrong)
     }
 
@@ -91,7 +91,7 @@ impl OptionMap {
     /// Rejects any unread options.
     pub fn finish(self) -> Result<(), ExecError> {
         match self.unread.iter().next() {
-            Some((key, _)) => Err(self.refuse(&format!(
+            Some((key, _)) => Err(self.reject(&format!(
                 "`{key:.100}` is not supported here. Valid keys are {}",
                 self.known.join(", ")
             ))),

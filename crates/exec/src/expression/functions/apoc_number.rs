@@ -60,20 +60,20 @@ impl NumberPattern {
             None | Some(Value::Null) => Ok(""),
             Some(value) => string_argument(function, value),
         };
-        let refuse = |reason: &str| ExecError::call_failed("function", function, reason);
+        let reject = |reason: &str| ExecError::call_failed("function", function, reason);
         let separators = match text(2)? {
             "" | "en" | "ja" | "ko" | "zh" => (',', '.'),
             "da" | "de" | "es" | "it" | "nl" | "pt" | "tr" => ('.', ','),
             "fr" => ('\u{202F}', ','),
             _ => {
-                return Err(refuse(
+                return Err(reject(
                     "supported languages are da, de, en, es, fr, it, ja, ko, nl, pt, tr and zh",
                 ));
             }
         };
         let pattern = Some(text(1)?).filter(|text| !text.is_empty()).unwrap_or(DEFAULT_PATTERN);
         Self::parse(pattern, separators).ok_or_else(|| {
-            refuse(
+            reject(
                 "expected a pattern such as `$#,##0.0#%` or `#.00;(#)`; exponents, quotes, ‰ and ¤ are not \
                  supported",
             )

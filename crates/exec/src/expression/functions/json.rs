@@ -49,13 +49,13 @@ pub(crate) fn parse(function: &str, text: &Value, fits: fn(&Value) -> bool) -> R
     if text.trim().is_empty() {
         return Ok(Value::Null);
     }
-    let refuse = |reason: &str| ExecError::call_failed("function", function, reason);
-    let parsed: serde_json::Value = serde_json::from_str(text).map_err(|error| refuse(&error.to_string()))?;
-    let value = from_json(parsed).map_err(|reason| refuse(&reason))?;
+    let reject = |reason: &str| ExecError::call_failed("function", function, reason);
+    let parsed: serde_json::Value = serde_json::from_str(text).map_err(|error| reject(&error.to_string()))?;
+    let value = from_json(parsed).map_err(|reason| reject(&reason))?;
     if fits(&value) {
         Ok(value)
     } else {
-        Err(refuse(&format!("the JSON string contains a {}", value.type_name())))
+        Err(reject(&format!("the JSON string contains a {}", value.type_name())))
     }
 }
 

@@ -232,13 +232,13 @@ impl Context<'_> {
 /// Returns an error if the value cannot be stored as a property. Null is accepted,
 /// because it removes a property. A stored list has one type, so integers among floats are converted.
 pub fn make_storable(value: &mut Value) -> Result<(), ExecError> {
-    let refuse = |what: String| Err(ExecError::type_error("InvalidPropertyType", what));
+    let reject = |what: String| Err(ExecError::type_error("InvalidPropertyType", what));
     match value {
         Value::Null => Ok(()),
         Value::List(items) => {
             if let Some(bad) = items.iter().find(|item| !is_simple(item) || matches!(item, Value::Vector(_)))
             {
-                return refuse(format!(
+                return reject(format!(
                     "Property values can only be of primitive types or arrays thereof. Encountered: a list with a {}",
                     bad.type_name()
                 ));
@@ -247,7 +247,7 @@ pub fn make_storable(value: &mut Value) -> Result<(), ExecError> {
             let same =
                 |a: &Value, b: &Value| a.type_name() == b.type_name() || (is_number(a) && is_number(b));
             if items.windows(2).any(|pair| !same(&pair[0], &pair[1])) {
-                return refuse("Property values can only be of primitive types or arrays thereof: the elements of a list must be of one type".into());
+                return reject("Property values can only be of primitive types or arrays thereof: the elements of a list must be of one type".into());
             }
             if items
                 .windows(2)
@@ -262,7 +262,7 @@ pub fn make_storable(value: &mut Value) -> Result<(), ExecError> {
             Ok(())
         }
         value if is_simple(value) => Ok(()),
-        value => refuse(format!(
+        value => reject(format!(
             "Property values can only be of primitive types or arrays thereof. Encountered: {}",
             value.type_name()
         )),

@@ -185,12 +185,12 @@ impl CsvImport {
             (None, Some(data)) => data,
             _ => return Err(failed(context, "a file needs either `fileName` or `data`")),
         };
-        let refuse = |line: u64, reason: String, context: &dyn ProcedureContext| {
+        let reject = |line: u64, reason: String, context: &dyn ProcedureContext| {
             failed(context, &format!("{}, line {line}: {reason}", address.as_deref().unwrap_or("data")))
         };
         let mut reader = CsvReader::new(open(&file, context)?, self.delimiter)?;
         let header = parse_header(&reader.record()?.unwrap_or_default(), has_nodes)
-            .map_err(|reason| refuse(1, reason, context))?;
+            .map_err(|reason| reject(1, reason, context))?;
         let mut left_to_skip = self.skipped_records;
         while let Some(record) = reader.record()? {
             context.step()?;
@@ -202,13 +202,13 @@ impl CsvImport {
             context.ensure_memory(items.sum::<usize>() * ITEM_BYTES)?;
             let entity = self
                 .entity(&header, record, &names)
-                .map_err(|reason| refuse(reader.line, reason, context))?;
+                .map_err(|reason| reject(reader.line, reason, context))?;
             let added = if has_nodes {
                 self.add_node(entity, context)
             } else {
                 self.add_relationship(entity, context)
             };
-            added?.map_err(|reason| refuse(reader.line, reason, context))?;
+            added?.map_err(|reason| reject(reader.line, reason, context))?;
             context.ensure_memory(0)?;
         }
         Ok(())

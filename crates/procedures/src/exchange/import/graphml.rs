@@ -131,7 +131,7 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
     };
     options.finish()?;
     let bytes = read_all(open(&arguments[0], import.context), import.context)?;
-    import.read(str::from_utf8(&bytes).map_err(|_| import.refuse("the file is not valid UTF-8"))?)?;
+    import.read(str::from_utf8(&bytes).map_err(|_| import.reject("the file is not valid UTF-8"))?)?;
     for edge in std::mem::take(&mut import.early_edges) {
         import.context.step()?;
         import.add_edge(&edge)?;
@@ -141,7 +141,7 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
 }
 
 impl GraphmlImport<'_> {
-    fn refuse(&self, reason: &str) -> ExecError {
+    fn reject(&self, reason: &str) -> ExecError {
         failed(self.context, reason)
     }
 
@@ -154,7 +154,7 @@ impl GraphmlImport<'_> {
             self.context.step()?;
             let event = reader.read_event();
             let wrong = |reason: &dyn ToString| {
-                self.refuse(&format!("byte {}: {:.200}", reader.buffer_position(), reason.to_string()))
+                self.reject(&format!("byte {}: {:.200}", reader.buffer_position(), reason.to_string()))
             };
             let piece = match event.map_err(|error| wrong(&error))? {
                 Event::Start(start) => {
@@ -203,7 +203,7 @@ impl GraphmlImport<'_> {
                 parent.data.push((element.attribute("key").unwrap_or("").to_owned(), element.text));
                 Ok(())
             }
-            "key" => self.declare(&element).map_err(|reason| self.refuse(&reason)),
+            "key" => self.declare(&element).map_err(|reason| self.reject(&reason)),
             "node" => self.add_node(&element),
             "edge" if self.node_at(&element, "source").and(self.node_at(&element, "target")).is_some() => {
                 self.add_edge(&element)
@@ -240,10 +240,10 @@ impl GraphmlImport<'_> {
     }
 
     fn add_node(&mut self, element: &XmlElement) -> Result<(), ExecError> {
-        let id = element.attribute("id").ok_or_else(|| self.refuse("a <node> needs an `id`"))?;
+        let id = element.attribute("id").ok_or_else(|| self.reject("a <node> needs an `id`"))?;
         let found = self.node_keys.read(element, self.reads_labels.then_some("labels"));
         let (names, mut properties) =
-            found.map_err(|reason| self.refuse(&format!("node {id:.100}: {reason}")))?;
+            found.map_err(|reason| self.reject(&format!("node {id:.100}: {reason}")))?;
         self.progress.count_node(element.data.len() - usize::from(names.is_some()));
         if self.stores_ids && !properties.contains_key("id") {
             properties.insert("id".into(), id.into());
@@ -255,7 +255,7 @@ impl GraphmlImport<'_> {
         let labels: Vec<_> =
             lists.flat_map(|list| list.split(':')).filter(|label| !label.is_empty()).map(Arc::from).collect();
         match self.nodes.insert(id.to_owned(), self.context.create_node(&labels, &properties)?) {
-            Some(_) => Err(self.refuse(&format!("duplicate node id {id:.100}"))),
+            Some(_) => Err(self.reject(&format!("duplicate node id {id:.100}"))),
             None => Ok(()),
         }
     }
@@ -272,11 +272,11 @@ impl GraphmlImport<'_> {
                     element.attribute(side).unwrap_or("")
                 )
             };
-            self.node_at(element, side).ok_or_else(|| self.refuse(&reason()))
+            self.node_at(element, side).ok_or_else(|| self.reject(&reason()))
         };
         let (start, end) = (node("source")?, node("target")?);
         let found = self.edge_keys.read(element, self.reads_labels.then_some("label"));
-        let (name, properties) = found.map_err(|reason| self.refuse(&reason))?;
+        let (name, properties) = found.map_err(|reason| self.reject(&reason))?;
         self.progress.count_relationship(element.data.len() - usize::from(name.is_some()));
         // Without `readLabels` the data is a property, and still names the type.
         let name = name.map(Arc::from).or_else(|| properties.get("label").and_then(string_of));

@@ -169,7 +169,7 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
 }
 
 impl JsonImport {
-    fn refuse(&self, reason: &str, context: &dyn ProcedureContext) -> ExecError {
+    fn reject(&self, reason: &str, context: &dyn ProcedureContext) -> ExecError {
         failed(context, &format!("document {}: {reason}", self.position))
     }
 
@@ -181,7 +181,7 @@ impl JsonImport {
             Some(("node", map)) => self.add_node(map, context),
             Some(("relationship", map)) => self.add_relationship(map, context),
             _ => {
-                Err(self.refuse("it must be an object whose `type` is \"node\" or \"relationship\"", context))
+                Err(self.reject("it must be an object whose `type` is \"node\" or \"relationship\"", context))
             }
         }
     }
@@ -196,7 +196,7 @@ impl JsonImport {
             let id = node.get("id").filter(|id| matches!(id, Value::String(_) | Value::Integer(_)))?;
             Some((id, node.get("labels").map_or(Some(Vec::new()), strings_of)?))
         });
-        found.ok_or_else(|| self.refuse("a node needs an `id`, and its `labels` must be strings", context))
+        found.ok_or_else(|| self.reject("a node needs an `id`, and its `labels` must be strings", context))
     }
 
     fn properties(
@@ -209,12 +209,12 @@ impl JsonImport {
         let Some(given) = document.get("properties") else { return Ok(Map::new()) };
         let mut kept = Vec::new();
         for (key, value) in
-            map_of(given).ok_or_else(|| self.refuse("`properties` must be an object", context))?.iter()
+            map_of(given).ok_or_else(|| self.reject("`properties` must be an object", context))?.iter()
         {
             names.iter().try_for_each(|_| context.step())?;
             let value = rules
                 .apply(key, value, names)
-                .map_err(|reason| self.refuse(&format!("{key:.100}: {reason}"), context))?;
+                .map_err(|reason| self.reject(&format!("{key:.100}: {reason}"), context))?;
             kept.extend(value.map(|value| (Arc::clone(key), value)));
         }
         flatten(kept, context)
@@ -232,12 +232,12 @@ impl JsonImport {
                     "the node has a property `{}`. Choose another `importIdName`, or `cleanup: true`",
                     self.id_key
                 );
-                return Err(self.refuse(&reason, context));
+                return Err(self.reject(&reason, context));
             }
             properties.insert(Arc::clone(&self.id_key), id.clone());
         }
         match self.nodes.insert(to_text(id), context.create_node(&labels, &properties)?) {
-            Some(_) => Err(self.refuse(&format!("duplicate node id {:.100}", to_text(id)), context)),
+            Some(_) => Err(self.reject(&format!("duplicate node id {:.100}", to_text(id)), context)),
             None => context.ensure_memory(0),
         }
     }
@@ -248,7 +248,7 @@ impl JsonImport {
         context: &mut dyn ProcedureContext,
     ) -> Result<(), ExecError> {
         let Some(type_name) = document.get("label").and_then(string_of) else {
-            return Err(self.refuse("a relationship needs its type as `label`", context));
+            return Err(self.reject("a relationship needs its type as `label`", context));
         };
         let (start, end) =
             (self.find(document.get("start"), context)?, self.find(document.get("end"), context)?);
@@ -276,6 +276,6 @@ impl JsonImport {
             [] => "no node has",
             _ => "several nodes have",
         };
-        Err(self.refuse(&format!("{reason} the id {:.100}", to_text(id)), context))
+        Err(self.reject(&format!("{reason} the id {:.100}", to_text(id)), context))
     }
 }
