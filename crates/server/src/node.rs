@@ -434,7 +434,8 @@ fn open_log(
     raft_config.tls = http_state.encryption.between_nodes(&config.tls, serving);
     if raft_config.directory.is_none() {
         locked()?;
-        let in_memory = InMemoryLog::new(config.node.id, config.advertised(), random_uuid(), machine);
+        let in_memory =
+            InMemoryLog::new(config.node.id, config.advertised(), random_uuid(), machine, || true);
         return Ok(SystemLog { consensus: Consensus::InMemory(in_memory), process: None, thread: None });
     }
     let in_directory = |error| about_directory(&config.node.data_directory, error);

@@ -70,3 +70,18 @@ def test_call_in_transactions_is_refused_inside_a_transaction() -> None:
             transaction.run("UNWIND [1] AS x CALL (x) { CREATE (:N) } IN TRANSACTIONS").consume()
         transaction.rollback()
         assert db.execute("MATCH (n) RETURN count(n)").value() == [0], "nothing was done"
+
+
+@pytest.mark.parametrize("command", ["CREATE OR REPLACE", "DROP", "STOP"])
+def test_a_transaction_cannot_commit_to_an_offline_database(command: str) -> None:
+    with samyama.open() as db:
+        db.execute("CREATE DATABASE films WAIT")
+        transaction = db.session(database="films").begin_transaction()
+        transaction.run("CREATE ()").consume()
+        db.execute(f"{command} DATABASE films")
+        with pytest.raises(samyama.errors.TransientError):
+            transaction.commit()
+        db.execute("CREATE DATABASE films IF NOT EXISTS")
+        db.execute("START DATABASE films WAIT")
+        db.execute("USE films CREATE ()")
+        assert db.execute("USE films RETURN COUNT { () }").value() == [1]

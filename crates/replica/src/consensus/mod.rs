@@ -147,6 +147,9 @@ impl ProposalLog for Consensus {
     fn propose(&self, payload: Bytes) -> Boxed<Result<(LogIndex, Applied), ProposeError>> {
         match self {
             Consensus::Raft(raft) => Box::pin(raft.propose(payload)),
+            Consensus::InMemory(_) if !self.may_lead() => {
+                Box::pin(async { Err(ProposeError::NotLeader { leader: None }) })
+            }
             Consensus::InMemory(in_memory) => {
                 let outcome = in_memory.append(payload);
                 Box::pin(async move { outcome })
@@ -167,7 +170,7 @@ impl ProposalLog for Consensus {
                 let own = raft.status().id;
                 raft.leader().borrow().is_none_or(|leader| leader == own)
             }
-            Consensus::InMemory(_) => true,
+            Consensus::InMemory(in_memory) => (in_memory.is_online)(),
         }
     }
 
@@ -184,6 +187,8 @@ pub struct InMemoryLog {
     node: MemberId,
     address: NodeAddress,
     id: String,
+    /// Returns false while the database is stopped, and after it is dropped or replaced.
+    is_online: Box<dyn Fn() -> bool + Send + Sync>,
     state: Mutex<InMemoryState>,
     ready: watch::Sender<Option<(Leadership, LogIndex)>>,
     leader: watch::Sender<Option<MemberId>>,
@@ -199,11 +204,18 @@ const TERM: u64 = 1;
 
 impl InMemoryLog {
     /// `id` becomes part of every element id.
-    pub fn new(node: MemberId, address: NodeAddress, id: String, machine: Machine) -> Arc<Self> {
+    pub fn new(
+        node: MemberId,
+        address: NodeAddress,
+        id: String,
+        machine: Machine,
+        is_online: impl Fn() -> bool + Send + Sync + 'static,
+    ) -> Arc<Self> {
         let in_memory = Self {
             node,
             address,
             id,
+            is_online: Box::new(is_online),
             state: Mutex::new(InMemoryState { machine, index: 0 }),
             ready: watch::Sender::new(None),
             leader: watch::Sender::new(Some(node)),

@@ -92,8 +92,22 @@ fn open_new(node_context: &Arc<NodeContext>, config: &Config, catalog: &SystemCa
         }
         let replica = replica(config, &node_context.memory);
         let machine = machine(Arc::clone(&replica)).with_seed(node_context.seeds.take(&record.seed));
-        let in_memory =
-            InMemoryLog::new(config.node.id, config.advertised(), record.uuid.to_string(), machine);
+        let (catalog, key, group) =
+            (Arc::clone(node_context.shared_catalog()), Arc::clone(name), record.group);
+        let is_online = move || {
+            catalog
+                .load()
+                .databases
+                .get(&key)
+                .is_some_and(|current| current.group == group && !current.wanted.is_stopped)
+        };
+        let in_memory = InMemoryLog::new(
+            config.node.id,
+            config.advertised(),
+            record.uuid.to_string(),
+            machine,
+            is_online,
+        );
         open(node_context, config, record, Consensus::InMemory(in_memory), replica);
         tracing::info!(database = %name, "the database is open");
     }

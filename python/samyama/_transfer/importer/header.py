@@ -6,6 +6,7 @@ import re
 from collections import Counter
 from dataclasses import dataclass
 
+from samyama._engine.admin.schema import VECTOR_DIMENSIONS_MAX
 from samyama._transfer.errors import BadInput
 
 __all__ = ["Field", "parse_header"]
@@ -34,7 +35,6 @@ _COORDINATE_TYPES = {
     "float": "FLOAT32",
     "double": "FLOAT64",
 }
-_DIMENSIONS_MAX = 4096
 _FIELD = re.compile(r"([^{]*):(\w+)(\[\])?(?:\(([^)]*)\))?\s*(?:\{(.*)\})?")
 
 
@@ -135,11 +135,11 @@ def _vector_field(text: str, name: str, options: dict[str, str], *, is_list: boo
         is_list
         or coordinate not in _COORDINATE_TYPES
         or not re.fullmatch("[1-9][0-9]{0,3}", dimensions)
-        or int(dimensions) > _DIMENSIONS_MAX
+        or int(dimensions) > VECTOR_DIMENSIONS_MAX
     ):
         raise BadInput(
             f'`{text}`: write "{name}:vector{{coordinateType:float,dimensions:3}}", with the quotes;'
-            f" coordinateType is one of {', '.join(_COORDINATE_TYPES)}, and dimensions is at most {_DIMENSIONS_MAX}"
+            f" coordinateType is one of {', '.join(_COORDINATE_TYPES)}, and dimensions is at most {VECTOR_DIMENSIONS_MAX}"
         )
     return Field(
         text,
