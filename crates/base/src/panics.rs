@@ -5,7 +5,7 @@
 //! - The work that panicked was *contained* ([`contained`]). Its caller drops everything that the work may
 //!   have left half done, notifies the client, and continues. A comment at each such call says why that is safe.
 //! - The work was not contained. Then the state is unknown, or a task is missing that the node
-//!   needs. So the node stops with that reason ([`belong_to`]), and another member becomes the leader.
+//!   needs. So the node stops with that reason ([`set_fatal_handler`]), and another member becomes the leader.
 //!
 //! So a node never reports that it is ready while one of its threads is dead. The hook that [`watch`]
 //! installs logs each panic with its location and its backtrace, under a [`PanicId`] that the client gets
@@ -135,7 +135,7 @@ fn write_log(text: &str) {
 }
 
 /// Assigns this thread to a node, which an uncontained panic then stops.
-pub fn belong_to(end_node: Option<EndNode>) {
+pub fn set_fatal_handler(end_node: Option<EndNode>) {
     crate::fatal_signals::prepare_thread();
     NODE.with(|node| *node.borrow_mut() = end_node);
 }
@@ -193,7 +193,7 @@ fn spawn<T: Send + 'static>(
 ) -> std::io::Result<JoinHandle<T>> {
     let node = NODE.with(|node| node.borrow().clone());
     thread.spawn(move || {
-        belong_to(node);
+        set_fatal_handler(node);
         work()
     })
 }
@@ -264,7 +264,7 @@ mod tests {
         let sender = Arc::clone(&reasons);
         let node: EndNode = Arc::new(move |why| sender.lock().push(why.to_string()));
         let thread = std::thread::spawn(move || {
-            belong_to(Some(node));
+            set_fatal_handler(Some(node));
             contained(|| panic!("contained panic")).map(|(): ()| ()).unwrap_err();
             let inner = spawn_thread("samyama-of-a-test", || panic!("planted for good")).unwrap();
             inner.join().map(|(): ()| ()).unwrap_err();

@@ -295,8 +295,8 @@ fn caller(
 ) -> Result<AlgorithmReply, ExecError> {
     let security = context.caller().security;
     if security.is_on_system || session.database.is_composite() {
-        let why = "it needs a database with a graph. Choose one, for example with `USE neo4j`";
-        return Err(ExecError::call_failed("procedure", &context.declaration().name, why));
+        let reason = "it needs a database with a graph. Choose one, for example with `USE neo4j`";
+        return Err(ExecError::call_failed("procedure", &context.declaration().name, reason));
     }
     let scope = AlgorithmReply::Scope(ReadScope(security.read_scope()));
     let facts = [

@@ -29,7 +29,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::arrow::ArrowEncoder;
-use crate::convert::{self, Collected, Pulled, of_failure};
+use crate::convert::{self, Collected, Pulled, to_exception};
 use crate::panics::detached;
 use crate::session::read_options;
 use crate::signals::unless_interrupted;
@@ -67,7 +67,7 @@ struct Connection {
     client: BoltClient<Box<dyn Wire>>,
     records: RecordReader,
     /// The number of requests whose final response has not been read.
-    unanswered: usize,
+    pending_responses: usize,
     /// True while a request is being sent. An interrupted send leaves the stream out of sync.
     sending: bool,
 }
@@ -97,7 +97,7 @@ impl From<io::Error> for Failed {
 impl Failed {
     fn raise(self, py: Python<'_>) -> PyErr {
         match self {
-            Failed::Server(failure) => of_failure(py, &failure),
+            Failed::Server(failure) => to_exception(py, &failure),
             Failed::Connection(error) => {
                 PyConnectionError::new_err(format!("the connection to the server was lost: {error}"))
             }
@@ -127,21 +127,26 @@ impl Connection {
             None => Box::new(stream),
             Some(trust) => encrypt(stream, address, &trust).await?,
         };
-        let introduction = ClientOptions {
+        let client_options = ClientOptions {
             versions: VERSIONS.into(),
             user_agent: Arc::from(user_agent),
             utc_patch: false,
             auth,
         };
-        let client = BoltClient::connect(stream, &introduction).await?;
-        Ok(Self { client, records: RecordReader::new(Arc::new(BundledZones)), unanswered: 0, sending: false })
+        let client = BoltClient::connect(stream, &client_options).await?;
+        Ok(Self {
+            client,
+            records: RecordReader::new(Arc::new(BundledZones)),
+            pending_responses: 0,
+            sending: false,
+        })
     }
 
     async fn send(&mut self) -> Result<(), Failed> {
         if self.sending {
             return Err(io::Error::other("a request was interrupted while being sent").into());
         }
-        self.unanswered += 1;
+        self.pending_responses += 1;
         self.sending = true;
         if let Err(error) = self.client.flush().await {
             // A server rejects an oversized request and disconnects without reading the rest of it.
@@ -155,9 +160,12 @@ impl Connection {
     }
 
     /// Returns the final response to the oldest pending request, passing any preceding records to `take`.
-    async fn answer(&mut self, mut take: Option<&mut (dyn FnMut(Vec<Value>) + Send)>) -> Result<Map, Failed> {
+    async fn read_response(
+        &mut self,
+        mut take: Option<&mut (dyn FnMut(Vec<Value>) + Send)>,
+    ) -> Result<Map, Failed> {
         loop {
-            let answer = match self.client.response().await? {
+            let response = match self.client.response().await? {
                 Response::Record(record) => {
                     if let Some(take) = &mut take {
                         take(
@@ -172,8 +180,8 @@ impl Connection {
                 Response::Failure(failure) => Err(Failed::Server(failure)),
                 Response::Ignored => Err(Failed::Ignored),
             };
-            self.unanswered -= 1;
-            return answer;
+            self.pending_responses -= 1;
+            return response;
         }
     }
 
@@ -181,13 +189,13 @@ impl Connection {
     async fn reset(&mut self) -> Result<(), Failed> {
         self.client.send_reset();
         self.send().await?;
-        while self.unanswered > 1 {
+        while self.pending_responses > 1 {
             // The results of the earlier requests no longer matter.
-            if let Err(Failed::Connection(error)) = self.answer(None).await {
+            if let Err(Failed::Connection(error)) = self.read_response(None).await {
                 return Err(error.into());
             }
         }
-        self.answer(None).await.map(|_| ())
+        self.read_response(None).await.map(|_| ())
     }
 }
 
@@ -201,7 +209,7 @@ async fn encrypt(stream: TcpStream, address: &str, trust: &Trust) -> Result<Box<
     Ok(Box::new(stream))
 }
 
-fn texts(value: Option<&Value>) -> Vec<String> {
+fn strings(value: Option<&Value>) -> Vec<String> {
     match value {
         Some(Value::List(list)) => list
             .iter()
@@ -266,8 +274,8 @@ impl Client {
             credentials: Some(password.into()),
         });
         let trust = verify.map(|verify| match authority_file {
-            _ if !verify => Trust::Anybody,
-            Some(file) => Trust::Authorities(file),
+            _ if !verify => Trust::AnyCertificate,
+            Some(file) => Trust::CaFile(file),
             None => Trust::System,
         });
         let timeout = Duration::try_from_secs_f64(timeout_s)
@@ -288,7 +296,7 @@ impl Client {
                 process: std::process::id(),
                 interrupted: Notify::new(),
             }),
-            Ok(Err(ClientError::Rejected(failure))) => Err(of_failure(py, &failure)),
+            Ok(Err(ClientError::Rejected(failure))) => Err(to_exception(py, &failure)),
             Ok(Err(error)) => Err(PyConnectionError::new_err(format!("{address}: {error}"))),
             Err(_) => Err(PyTimeoutError::new_err(format!("{address}: no response within {timeout:?}"))),
         }
@@ -300,7 +308,7 @@ impl Client {
         self.with(py, async move |connection| {
             connection.client.send_begin(&options)?;
             connection.send().await?;
-            connection.answer(None).await.map(|_| ())
+            connection.read_response(None).await.map(|_| ())
         })
     }
 
@@ -317,13 +325,13 @@ impl Client {
         let success = self.with(py, async move |connection| {
             connection.client.send_run(query, &parameters, options.as_ref())?;
             connection.send().await?;
-            connection.answer(None).await
+            connection.read_response(None).await
         })?;
         let qid = match success.get("qid") {
             Some(Value::Integer(qid)) => *qid,
             _ => -1,
         };
-        Ok((texts(success.get("fields")), qid))
+        Ok((strings(success.get("fields")), qid))
     }
 
     /// Returns up to `n` rows (all if None), plus the summary once the result is exhausted. If `into` is
@@ -344,7 +352,7 @@ impl Client {
                 Some(encoder) => encoder.push(&row),
                 None => collected.rows.push(row),
             };
-            let success = connection.answer(Some(&mut take)).await?;
+            let success = connection.read_response(Some(&mut take)).await?;
             Ok((collected, success))
         })?;
         let rows = convert::rows_to_python(py, &collected)?;
@@ -358,7 +366,7 @@ impl Client {
         let success = self.with(py, async |connection| {
             connection.client.send_commit();
             connection.send().await?;
-            connection.answer(None).await
+            connection.read_response(None).await
         })?;
         Ok(match success.get("bookmark") {
             Some(Value::String(bookmark)) => bookmark.to_string(),
@@ -370,7 +378,7 @@ impl Client {
         self.with(py, async |connection| {
             connection.client.send_rollback();
             connection.send().await?;
-            connection.answer(None).await.map(|_| ())
+            connection.read_response(None).await.map(|_| ())
         })
     }
 
@@ -407,7 +415,7 @@ impl Client {
         let success = self.with(py, async move |connection| {
             connection.client.send_route(address, database);
             connection.send().await?;
-            connection.answer(None).await
+            connection.read_response(None).await
         })?;
         let table = success.get("rt").cloned().unwrap_or(Value::Null);
         convert::plain_to_python(py, &table)

@@ -192,7 +192,8 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
         }
         "point" => {
             let (srid, x, y, z) = parts.extract()?;
-            let point = Point::new(srid, x, y, z).map_err(|why| PyValueError::new_err(why.to_string()))?;
+            let point =
+                Point::new(srid, x, y, z).map_err(|reason| PyValueError::new_err(reason.to_string()))?;
             Ok(Value::Point(Arc::new(point)))
         }
         "vector" => {
@@ -203,11 +204,11 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
                 return Err(PyValueError::new_err(format!("unknown coordinate type `{name}`")));
             };
             let vector = TypedVector::from_numbers(coordinate_type, &numbers);
-            vector.map(Value::from).map_err(|why| PyValueError::new_err(why.to_string()))
+            vector.map(Value::from).map_err(|reason| PyValueError::new_err(reason.to_string()))
         }
         "table" => {
             let rows = samyama_arrow::decode_table(parts.get_item(0)?.cast::<PyBytes>()?.as_bytes());
-            rows.map(Value::from).map_err(|why| PyTypeError::new_err(why.to_string()))
+            rows.map(Value::from).map_err(|reason| PyTypeError::new_err(reason.to_string()))
         }
         "uuid" => Ok(Value::Uuid(parts.get_item(0)?.extract::<u128>()?.to_be_bytes())),
         other => Err(PyTypeError::new_err(format!("samyama.types.to_parts returned unknown tag `{other}`"))),
@@ -254,7 +255,7 @@ struct Converter<'a, 'py> {
 impl<'a, 'py> Converter<'a, 'py> {
     fn new(py: Python<'py>, collected: &'a Collected) -> PyResult<Self> {
         let mut copies = HashMap::new();
-        collected.rows.iter().flatten().for_each(|value| note_copies(value, &mut copies));
+        collected.rows.iter().flatten().for_each(|value| collect_copied_nodes(value, &mut copies));
         Ok(Self { py, types: types_module(py)?, collected, copies })
     }
 
@@ -284,13 +285,13 @@ impl<'a, 'py> Converter<'a, 'py> {
             Value::Map(map) => Ok(self.dict(map.iter())?.into_any()),
             Value::Node(id) => self.node(*id),
             Value::Relationship(id) => self.relationship(*id),
-            Value::VirtualRelationship(one) => {
-                let element_id = format!("5:{}:{}", self.collected.uuid, one.id);
-                let properties = self.dict(one.properties.iter())?;
-                let (start, end) = (self.node(one.start)?, self.node(one.end)?);
+            Value::VirtualRelationship(relationship) => {
+                let element_id = format!("5:{}:{}", self.collected.uuid, relationship.id);
+                let properties = self.dict(relationship.properties.iter())?;
+                let (start, end) = (self.node(relationship.start)?, self.node(relationship.end)?);
                 self.make(
                     "Relationship",
-                    (one.id, element_id, one.type_name.as_ref(), properties, start, end),
+                    (relationship.id, element_id, relationship.type_name.as_ref(), properties, start, end),
                 )
             }
             Value::Path(path) => self.path(path),
@@ -364,7 +365,7 @@ impl<'a, 'py> Converter<'a, 'py> {
     fn copied(&self, copied: &Copied) -> PyResult<Bound<'py, PyAny>> {
         match copied {
             Copied::Node(node) => self.copied_node(&node.graph, node.id, Some(node)),
-            Copied::Relationship(one) => self.copied_relationship(one),
+            Copied::Relationship(relationship) => self.copied_relationship(relationship),
             Copied::Path(parts) => {
                 let (mut nodes, mut relationships) = (Vec::new(), Vec::new());
                 for part in parts {
@@ -383,18 +384,20 @@ impl<'a, 'py> Converter<'a, 'py> {
         self.make("Node", (id, format!("4:{graph}:{id}"), labels, properties))
     }
 
-    fn copied_relationship(&self, one: &CopiedRelationship) -> PyResult<Bound<'py, PyAny>> {
-        let element_id = format!("5:{}:{}", one.graph, one.id);
-        let properties = self.dict(one.properties.iter())?;
-        let type_name = one.type_name.as_ref();
+    fn copied_relationship(&self, relationship: &CopiedRelationship) -> PyResult<Bound<'py, PyAny>> {
+        let element_id = format!("5:{}:{}", relationship.graph, relationship.id);
+        let properties = self.dict(relationship.properties.iter())?;
+        let type_name = relationship.type_name.as_ref();
         if type_name.is_empty() {
             // The relationship was deleted by the transaction that returned it.
-            let gone = (one.id, element_id, "", properties, self.py.None(), self.py.None());
+            let gone = (relationship.id, element_id, "", properties, self.py.None(), self.py.None());
             return self.make("Relationship", gone);
         }
-        let node = |id| self.copied_node(&one.graph, id, self.copies.get(&(&*one.graph, id)).copied());
-        let (start, end) = (node(one.start)?, node(one.end)?);
-        self.make("Relationship", (one.id, element_id, type_name, properties, start, end))
+        let node = |id| {
+            self.copied_node(&relationship.graph, id, self.copies.get(&(&*relationship.graph, id)).copied())
+        };
+        let (start, end) = (node(relationship.start)?, node(relationship.end)?);
+        self.make("Relationship", (relationship.id, element_id, type_name, properties, start, end))
     }
 
     fn element_id(&self, kind: u8, id: u64) -> String {
@@ -403,7 +406,7 @@ impl<'a, 'py> Converter<'a, 'py> {
 }
 
 /// Collects the detached nodes in a value.
-fn note_copies<'a>(value: &'a Value, copies: &mut HashMap<(&'a str, i64), &'a CopiedNode>) {
+fn collect_copied_nodes<'a>(value: &'a Value, copies: &mut HashMap<(&'a str, i64), &'a CopiedNode>) {
     match value {
         Value::Copied(copied) => {
             let parts =
@@ -414,8 +417,8 @@ fn note_copies<'a>(value: &'a Value, copies: &mut HashMap<(&'a str, i64), &'a Co
                 }
             }
         }
-        Value::List(items) => items.iter().for_each(|item| note_copies(item, copies)),
-        Value::Map(map) => map.iter().for_each(|(_, item)| note_copies(item, copies)),
+        Value::List(items) => items.iter().for_each(|item| collect_copied_nodes(item, copies)),
+        Value::Map(map) => map.iter().for_each(|(_, item)| collect_copied_nodes(item, copies)),
         _ => {}
     }
 }
@@ -449,21 +452,21 @@ impl RecordSink for Collected {
 }
 
 /// Returns the exception for a failure, which `samyama.errors.from_failure` creates.
-pub fn of_failure(py: Python<'_>, failure: &Failure) -> PyErr {
-    let made = catch_panic(py, || {
+pub fn to_exception(py: Python<'_>, failure: &Failure) -> PyErr {
+    let converted = catch_panic(py, || {
         let diagnostics = PyDict::new(py);
         for (key, value) in failure.diagnostics.iter() {
             diagnostics.set_item(key.as_ref(), plain_to_python(py, value)?)?;
         }
         // Imports fail in a `__del__` at interpreter exit.
         static FROM_FAILURE: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-        let made = FROM_FAILURE.import(py, "samyama.errors", "from_failure")?.call1((
+        let converted = FROM_FAILURE.import(py, "samyama.errors", "from_failure")?.call1((
             failure.code.as_str(),
             failure.gql_status.as_str(),
             failure.message.as_str(),
             diagnostics,
         ))?;
-        Ok(PyErr::from_value(made))
+        Ok(PyErr::from_value(converted))
     });
-    made.unwrap_or_else(|error| error)
+    converted.unwrap_or_else(|error| error)
 }

@@ -147,9 +147,14 @@ impl PythonSize<'_> {
     }
 
     fn relationship(&mut self, id: RelationshipId) -> Result<(), ExecError> {
-        let Some(one) = self.table.entities.relationships.get(&id) else { return self.add(ENTITY_BYTES) };
-        self.entity([&one.type_name], one.properties.iter().map(|(key, value)| (key, value)))?;
-        self.node(one.start).and_then(|()| self.node(one.end))
+        let Some(relationship) = self.table.entities.relationships.get(&id) else {
+            return self.add(ENTITY_BYTES);
+        };
+        self.entity(
+            [&relationship.type_name],
+            relationship.properties.iter().map(|(key, value)| (key, value)),
+        )?;
+        self.node(relationship.start).and_then(|()| self.node(relationship.end))
     }
 
     fn copied(&mut self, copied: &Copied) -> Result<(), ExecError> {
@@ -160,10 +165,10 @@ impl PythonSize<'_> {
                 self.largest_copy_bytes = self.largest_copy_bytes.max(self.bytes - before);
                 Ok(())
             }
-            Copied::Relationship(one) => {
+            Copied::Relationship(relationship) => {
                 self.copied_ends += 2;
                 self.add(2 * ENTITY_BYTES)?;
-                self.entity([&one.type_name], one.properties.iter())
+                self.entity([&relationship.type_name], relationship.properties.iter())
             }
             Copied::Path(parts) => parts.iter().try_for_each(|part| self.copied(part)),
         }
@@ -179,9 +184,9 @@ impl PythonSize<'_> {
             Value::Map(map) => self.map(map.iter()),
             Value::Node(id) => self.node(*id),
             Value::Relationship(id) => self.relationship(*id),
-            Value::VirtualRelationship(one) => {
-                self.entity([&one.type_name], one.properties.iter())?;
-                self.node(one.start).and_then(|()| self.node(one.end))
+            Value::VirtualRelationship(relationship) => {
+                self.entity([&relationship.type_name], relationship.properties.iter())?;
+                self.node(relationship.start).and_then(|()| self.node(relationship.end))
             }
             Value::Path(path) => {
                 self.node(path.start)?;
@@ -203,16 +208,16 @@ pub fn fits_in_engine(object: &Bound<'_, PyAny>, bytes_max: usize) -> bool {
 /// Returns how much of `bytes` remains after copying the object.
 fn remainder(object: &Bound<'_, PyAny>, bytes: usize, depth: usize) -> Option<usize> {
     let bytes = bytes.checked_sub(size_of::<Value>())?;
-    let of_item = |bytes, item: Bound<'_, PyAny>| remainder(&item, bytes, depth + 1);
+    let subtract_item = |bytes, item: Bound<'_, PyAny>| remainder(&item, bytes, depth + 1);
     if depth > 2 * DEPTH_MAX {
         // The conversion rejects this object.
         Some(bytes)
     } else if let Ok(text) = object.cast::<PyString>() {
         bytes.checked_sub(text.to_str().map_or(0, str::len))
     } else if let Ok(dict) = object.cast::<PyDict>() {
-        dict.iter().flat_map(<[_; 2]>::from).try_fold(bytes, of_item)
+        dict.iter().flat_map(<[_; 2]>::from).try_fold(bytes, subtract_item)
     } else if object.is_instance_of::<PyList>() || object.is_instance_of::<PyTuple>() {
-        object.try_iter().into_iter().flatten().map_while(Result::ok).try_fold(bytes, of_item)
+        object.try_iter().into_iter().flatten().map_while(Result::ok).try_fold(bytes, subtract_item)
     } else if depth < 2
         && let Ok(Some(names)) = object.getattr_opt("__struct_fields__")
     {
@@ -222,7 +227,7 @@ fn remainder(object: &Bound<'_, PyAny>, bytes: usize, depth: usize) -> Option<us
             .iter()
             .flatten()
             .flat_map(|name| object.getattr(name))
-            .try_fold(bytes, of_item)
+            .try_fold(bytes, subtract_item)
     } else {
         Some(bytes)
     }

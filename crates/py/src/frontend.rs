@@ -123,7 +123,7 @@ impl Frontend for PythonFrontend {
 }
 
 fn in_python<T>(work: impl FnOnce(Python<'_>) -> PyResult<T>) -> Result<T, CompileError> {
-    let attached = interpreter::attach(|py| work(py).map_err(|error| of_exception(py, &error)));
+    let attached = interpreter::attach(|py| work(py).map_err(|error| to_compile_error(py, &error)));
     attached.unwrap_or_else(|| Err(CompileError::internal("the Python interpreter is shutting down")))
 }
 
@@ -145,7 +145,7 @@ fn document(plan: &Bound<'_, PyAny>) -> PyResult<Vec<u8>> {
 
 /// Converts an exception to a compile error. A `samyama._cypher.errors.CypherError`, whether local or from a
 /// worker, carries all client-visible details. Any other exception is a front-end bug.
-fn of_exception(py: Python<'_>, error: &PyErr) -> CompileError {
+fn to_compile_error(py: Python<'_>, error: &PyErr) -> CompileError {
     let value = error.value(py);
     let text = |name: &str| value.getattr(name).and_then(|v| v.extract::<String>()).unwrap_or_default();
     let number = |name: &str| value.getattr(name).and_then(|v| v.extract::<i64>()).unwrap_or_default();

@@ -11,25 +11,25 @@ use std::time::{Duration, Instant};
 
 use pyo3::prelude::*;
 
-/// After a fork, [`INSIDE`] may count threads that do not exist.
+/// After a fork, [`ACTIVE_CALLS`] may count threads that do not exist.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
 const LEAVE_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 static IS_CLOSED: AtomicBool = AtomicBool::new(false);
 /// The number of threads on which Rust code may be calling Python code.
-static INSIDE: AtomicUsize = AtomicUsize::new(0);
+static ACTIVE_CALLS: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
-    /// Whether this thread is counted in [`INSIDE`] already, or is the one that shuts the interpreter down.
+    /// Whether this thread is counted in [`ACTIVE_CALLS`] already, or is the one that shuts the interpreter down.
     static IS_ADMITTED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Counts this thread in [`INSIDE`] until it is dropped.
+/// Counts this thread in [`ACTIVE_CALLS`] until it is dropped.
 struct Admission;
 
 impl Admission {
     fn new() -> Self {
-        INSIDE.fetch_add(1, Ordering::SeqCst);
+        ACTIVE_CALLS.fetch_add(1, Ordering::SeqCst);
         IS_ADMITTED.set(true);
         Self
     }
@@ -38,7 +38,7 @@ impl Admission {
 impl Drop for Admission {
     fn drop(&mut self) {
         IS_ADMITTED.set(false);
-        INSIDE.fetch_sub(1, Ordering::SeqCst);
+        ACTIVE_CALLS.fetch_sub(1, Ordering::SeqCst);
     }
 }
 
@@ -80,7 +80,7 @@ pub fn close_interpreter(py: Python<'_>) {
     IS_CLOSED.store(true, Ordering::SeqCst);
     let deadline = Instant::now() + LEAVE_TIMEOUT;
     py.detach(|| {
-        while INSIDE.load(Ordering::SeqCst) > 0 && Instant::now() < deadline {
+        while ACTIVE_CALLS.load(Ordering::SeqCst) > 0 && Instant::now() < deadline {
             thread::sleep(LEAVE_POLL_INTERVAL);
         }
     });

@@ -7,7 +7,7 @@ use samyama_tls::{IssueError, Issued};
 /// A certificate and its private key, both as PEM.
 type Pair = (String, String);
 
-fn returned(issued: Result<Issued, IssueError>) -> PyResult<Pair> {
+fn to_pem_pair(issued: Result<Issued, IssueError>) -> PyResult<Pair> {
     let issued = issued.map_err(|error| PyValueError::new_err(error.to_string()))?;
     Ok((issued.certificate, issued.key))
 }
@@ -15,12 +15,12 @@ fn returned(issued: Result<Issued, IssueError>) -> PyResult<Pair> {
 /// Generates a CA for signing node certificates.
 #[pyfunction]
 pub fn make_authority(name: &str, days: u32) -> PyResult<Pair> {
-    returned(samyama_tls::make_authority(name, days))
+    to_pem_pair(samyama_tls::make_authority(name, days))
 }
 
 /// Generates a node certificate for the given hosts, signed by a CA from `make_authority`.
 #[pyfunction]
 pub fn make_certificate(authority: Pair, name: &str, hosts: Vec<String>, days: u32) -> PyResult<Pair> {
     let (certificate, key) = authority;
-    returned(samyama_tls::make_certificate(&Issued { certificate, key }, name, &hosts, days))
+    to_pem_pair(samyama_tls::make_certificate(&Issued { certificate, key }, name, &hosts, days))
 }

@@ -20,7 +20,7 @@ struct Encrypted(TlsConnector);
 
 impl Encrypted {
     fn new(authority_file: PathBuf) -> PyResult<Self> {
-        let configuration = client_configuration(&Trust::Authorities(authority_file))
+        let configuration = client_configuration(&Trust::CaFile(authority_file))
             .map_err(|error| PyOSError::new_err(error.to_string()))?;
         Ok(Self(TlsConnector::from(Arc::new(configuration))))
     }

@@ -88,8 +88,8 @@ impl Node {
         match detached(py, || self.inner.wait(timeout))? {
             None => Ok(false),
             Some(Ok(())) => Ok(true),
-            Some(Err(Fatal::Disk(why))) => Err(PyOSError::new_err(why)),
-            Some(Err(Fatal::Broken(why))) => Err(PyRuntimeError::new_err(why)),
+            Some(Err(Fatal::Disk(reason))) => Err(PyOSError::new_err(reason)),
+            Some(Err(Fatal::Broken(reason))) => Err(PyRuntimeError::new_err(reason)),
         }
     }
 
@@ -132,7 +132,7 @@ impl Node {
             let published = database.published();
             let began = Instant::now();
             for _ in 0..rounds.max(1) {
-                black_box(database.plans.remembered(&query, &parameters, &published.view)?);
+                black_box(database.plans.cached(&query, &parameters, &published.view)?);
             }
             Some(began.elapsed().as_nanos() as f64 / f64::from(rounds.max(1)))
         })

@@ -69,8 +69,8 @@ fn named_queries(document: &[u8]) -> PyResult<Vec<Arc<dyn SessionProcedure>>> {
 }
 
 fn too_many_calls() -> ExecError {
-    let why = "Too many Python procedure calls are open on this node. Read their results, or try again.";
-    ExecError::database_error(codes::NO_THREADS_AVAILABLE, gql::LIMIT_REACHED, why)
+    let reason = "Too many Python procedure calls are open on this node. Read their results, or try again.";
+    ExecError::database_error(codes::NO_THREADS_AVAILABLE, gql::LIMIT_REACHED, reason)
 }
 
 fn invalid(error: impl ToString) -> PyErr {
@@ -124,7 +124,7 @@ enum HostRequest {
     Algorithm(AlgorithmRequest),
     Fail(String),
     /// A failure with a specific status code.
-    Refuse(ExecError),
+    Reject(ExecError),
 }
 
 struct HostQuery {
@@ -141,9 +141,9 @@ enum HostReply {
     Algorithm(AlgorithmReply),
 }
 
-fn failed(context: &dyn ProcedureContext, why: &str) -> ExecError {
+fn failed(context: &dyn ProcedureContext, reason: &str) -> ExecError {
     let Declaration { name, is_function, .. } = context.declaration();
-    ExecError::call_failed(if *is_function { "function" } else { "procedure" }, name, why)
+    ExecError::call_failed(if *is_function { "function" } else { "procedure" }, name, reason)
 }
 
 fn in_python<T>(
@@ -180,7 +180,8 @@ impl SessionProcedure for PythonProcedure {
         // their number.
         let is_command = self.declaration.is_internal && self.declaration.mode.may_write();
         let scheduler = context.caller().resources.scheduler.as_ref().filter(|_| !is_command);
-        let _permit = scheduler.map(|one| one.reserve_call().ok_or_else(too_many_calls)).transpose()?;
+        let _permit =
+            scheduler.map(|scheduler| scheduler.reserve_call().ok_or_else(too_many_calls)).transpose()?;
         let mut footprint = Footprint::new(self.is_built_in);
         let reply = Some(HostReply::table(&[], &[arguments], &mut footprint, context)?);
         let resources = context.caller().resources;
@@ -217,7 +218,7 @@ impl HostQuery {
                 first_column_sum,
                 counters.by_name().into_iter().map(|(name, count)| (name, *count)).collect(),
             ),
-            InnerOutcome::RolledBack(why) => HostReply::Message(why),
+            InnerOutcome::RolledBack(reason) => HostReply::Message(reason),
         })
     }
 }
@@ -291,7 +292,7 @@ impl HostRequest {
                 let message: String = field("message")?.extract()?;
                 match field("status")?.extract::<Option<(String, String)>>()? {
                     Some((code, status)) => {
-                        Self::Refuse(ExecError::database_error(interned(&code), interned(&status), message))
+                        Self::Reject(ExecError::database_error(interned(&code), interned(&status), message))
                     }
                     None => Self::Fail(message),
                 }
@@ -410,8 +411,8 @@ impl RowCursor for PythonCall {
                         }
                     }
                 }
-                HostRequest::Refuse(error) => return Err(error),
-                HostRequest::Fail(why) => return Err(failed(context, &why)),
+                HostRequest::Reject(error) => return Err(error),
+                HostRequest::Fail(reason) => return Err(failed(context, &reason)),
             });
             context.step()?;
         }

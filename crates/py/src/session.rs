@@ -13,9 +13,9 @@ use samyama_server::Node as ServerNode;
 use samyama_session::run::ContainedSession;
 
 use crate::arrow::ArrowEncoder;
-use crate::convert::{self, Collected, Pulled, of_failure};
+use crate::convert::{self, Collected, Pulled, to_exception};
 use crate::panics::detached;
-use crate::signals::watched;
+use crate::signals::run_interruptible;
 
 /// The stack that the engine needs to walk the most deeply nested value on the caller's thread.
 const STACK_BYTES_MIN: usize = 96 << 10;
@@ -71,7 +71,7 @@ impl Session {
         let cause = Failure::invalid_request(error.to_string());
         match self.with(py, async |session| Ok(session.delivery_failure(cause))) {
             Ok(failure) if failure.reports_commit() => {
-                let committed = of_failure(py, &failure);
+                let committed = to_exception(py, &failure);
                 committed.set_cause(py, Some(error));
                 committed
             }
@@ -89,11 +89,11 @@ impl Session {
         let done = detached(py, || {
             let mut session = self.session.lock();
             let Some(session) = session.as_mut() else { return (None, None) };
-            watched(&self.node, work(session), || (self.interrupt)())
+            run_interruptible(&self.node, work(session), || (self.interrupt)())
         })?;
         match done {
             (_, Some(raised)) => Err(raised),
-            (done, None) => done.transpose().map_err(|failure| of_failure(py, &failure)),
+            (done, None) => done.transpose().map_err(|failure| to_exception(py, &failure)),
         }
     }
 }

@@ -17,7 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// finish. Returns the result (None if the node stopped) and the exception, if any.
 ///
 /// The handler runs outside of the node's runtime, because it may close the database or run a statement.
-pub fn watched<T>(
+pub fn run_interruptible<T>(
     node: &Node,
     work: impl Future<Output = T>,
     interrupt: impl Fn(),
@@ -25,7 +25,7 @@ pub fn watched<T>(
     let mut raised = None;
     let done = node.block_on(work, POLL_INTERVAL, || {
         if raised.is_none() {
-            raised = look().inspect(|_| interrupt());
+            raised = poll_signals().inspect(|_| interrupt());
         }
     });
     (done, raised)
@@ -33,17 +33,17 @@ pub fn watched<T>(
 
 /// Runs `work`. If a signal's handler raises an exception, drops `work` and returns the exception.
 ///
-/// As in [`watched`], the handler runs outside the runtime.
+/// As in [`run_interruptible`], the handler runs outside the runtime.
 pub fn unless_interrupted<T>(runtime: &Runtime, work: impl Future<Output = T>) -> PyResult<T> {
     let mut work = pin!(work);
     loop {
         match runtime.block_on(async { tokio::time::timeout(POLL_INTERVAL, work.as_mut()).await }) {
             Ok(done) => return Ok(done),
-            Err(_) => look().map_or(Ok(()), Err)?,
+            Err(_) => poll_signals().map_or(Ok(()), Err)?,
         }
     }
 }
 
-fn look() -> Option<PyErr> {
+fn poll_signals() -> Option<PyErr> {
     Python::try_attach(|py| py.check_signals())?.err()
 }

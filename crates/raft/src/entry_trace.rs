@@ -93,7 +93,7 @@ impl EntryTraces {
         self.record(last, |batch| batch.committed.is_some(), |batch, now| batch.committed = Some(now));
     }
 
-    pub(crate) fn note_applied(&self, last: LogIndex) {
+    pub(crate) fn record_applied(&self, last: LogIndex) {
         self.record(last, |batch| batch.applied.is_some(), |batch, now| batch.applied = Some(now));
     }
 

@@ -86,7 +86,7 @@ mod tests {
         // Node 2 serves only the system group.
         let others = Groups::default().peer_handler();
         let peer_handler: PeerHandler = Arc::new(move |from, group, request| match group {
-            GroupId::SYSTEM => Box::pin(ready(Response::Space { has_room: true }.encode())),
+            GroupId::SYSTEM => Box::pin(ready(Response::Space { has_space: true }.encode())),
             _ => others(from, group, request),
         });
         let ended = Arc::new(AtomicUsize::new(0));
@@ -112,7 +112,7 @@ mod tests {
         };
         let rejection = ask(GroupId(7)).await;
         assert_eq!(rejection, Response::Rejected("Raft group 7 is not open on this node".into()));
-        assert_eq!(ask(GroupId::SYSTEM).await, Response::Space { has_room: true });
+        assert_eq!(ask(GroupId::SYSTEM).await, Response::Space { has_space: true });
         assert_eq!(ended.load(Ordering::Relaxed), 0, "the connection was closed");
     }
 }

@@ -180,7 +180,7 @@ impl ClusterMembership {
     }
 
     /// Returns whether another incarnation has answered the last call to a node.
-    pub(crate) fn is_refused(&self, id: MemberId) -> bool {
+    pub(crate) fn is_rejected(&self, id: MemberId) -> bool {
         self.state.lock().rejected.contains(&id)
     }
 

@@ -308,13 +308,13 @@ impl ProcessState {
         let (members, transport) = (Arc::clone(&self.members), Arc::clone(&self.transport));
         Arc::new(move |peer| {
             let mut followers = members.lock().all();
-            followers.retain(|member| member.leader_now() == Some(peer));
+            followers.retain(|member| member.current_leader() == Some(peer));
             if followers.is_empty() {
                 return;
             }
             let transport = Arc::clone(&transport);
             tokio::spawn(async move {
-                if is_gone::<Tokio, _>(|| transport.is_refused(peer)).await {
+                if is_gone::<Tokio, _>(|| transport.is_connection_refused(peer)).await {
                     join_all(followers.iter().map(|member| member.peer_is_gone(peer))).await;
                 }
             });
@@ -364,7 +364,7 @@ impl RaftProcess {
 
     /// Starts managing the replicas of the other groups for `host`. Returns None if the system group is not
     /// open, or nothing is kept on disk.
-    pub fn keep_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) -> Option<Replicas<Tokio>> {
+    pub fn manage_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) -> Option<Replicas<Tokio>> {
         let inner = &self.inner;
         let data = self.directory()?;
         let disks = Arc::new(GroupDirectories { data, starting: Arc::clone(&inner.meters.starting) });
@@ -398,8 +398,8 @@ impl RaftProcess {
     }
 
     /// Returns whether a node with another disk has answered the last call to a member.
-    pub fn is_refused(&self, member: MemberId) -> bool {
-        self.inner.cluster_membership.is_refused(member)
+    pub fn is_rejected(&self, member: MemberId) -> bool {
+        self.inner.cluster_membership.is_rejected(member)
     }
 
     /// Returns whether this node listens for peers.

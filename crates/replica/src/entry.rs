@@ -55,7 +55,7 @@ impl EntryHeader {
 #[derive(Debug, thiserror::Error)]
 pub enum EntryError {
     #[error("it is corrupt: {0}")]
-    Damaged(String),
+    Corrupt(String),
     #[error(
         "it has version {0}, this program reads {VERSION}: it was written by a newer release, or before the \
          first release"
@@ -65,12 +65,12 @@ pub enum EntryError {
 
 impl From<FormatError> for EntryError {
     fn from(error: FormatError) -> Self {
-        Self::Damaged(error.0)
+        Self::Corrupt(error.0)
     }
 }
 
-fn damaged(what: &str) -> EntryError {
-    EntryError::Damaged(what.to_owned())
+fn corrupt(what: &str) -> EntryError {
+    EntryError::Corrupt(what.to_owned())
 }
 
 /// Returns the CRC32C at the end of a payload.
@@ -81,26 +81,26 @@ pub fn checksum_of(payload: &[u8]) -> u32 {
 /// Estimates the memory for encoding the strings and lists of effects, first as one body and then as parts. That can be far more than the
 /// effects take, because many of them can share one value. Deletions count nothing, so that a full node accepts them.
 pub(crate) fn encoding_bytes(effects: &[Effect]) -> usize {
-    fn of_value(value: &Value) -> usize {
+    fn encoded_value_bytes(value: &Value) -> usize {
         match value {
             Value::String(text) => text.len(),
             Value::Bytes(bytes) => bytes.len(),
             Value::Vector(vector) => vector.bytes().len(),
             Value::DateTime(_) | Value::Duration(_) | Value::Point(_) | Value::Uuid(_) => 48,
-            Value::List(items) => items.iter().map(|item| size_of::<u64>() + of_value(item)).sum(),
+            Value::List(items) => items.iter().map(|item| size_of::<u64>() + encoded_value_bytes(item)).sum(),
             _ => 0,
         }
     }
-    let of_effect = |effect: &Effect| match effect {
+    let encoded_effect_bytes = |effect: &Effect| match effect {
         Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
-            properties.iter().map(|(_, value)| of_value(value)).sum()
+            properties.iter().map(|(_, value)| encoded_value_bytes(value)).sum()
         }
         Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } => {
-            of_value(value)
+            encoded_value_bytes(value)
         }
         _ => 0,
     };
-    2 * effects.iter().map(of_effect).sum::<usize>()
+    2 * effects.iter().map(encoded_effect_bytes).sum::<usize>()
 }
 
 /// An entry under construction.
@@ -207,31 +207,31 @@ impl Entry {
     /// Checks the magic number, version, lengths and CRC of a payload.
     pub fn parse(payload: &Bytes) -> Result<Self, EntryError> {
         if payload.len() < HEADER_BYTES + CRC_BYTES {
-            return Err(damaged("it is too short"));
+            return Err(corrupt("it is too short"));
         }
         if &payload[..4] != MAGIC {
-            return Err(damaged("it does not begin with SMYE"));
+            return Err(corrupt("it does not begin with SMYE"));
         }
         if payload[4] != VERSION {
             return Err(EntryError::Version(payload[4]));
         }
-        let content = checked(payload).ok_or_else(|| damaged("CRC mismatch"))?;
+        let content = checked(payload).ok_or_else(|| corrupt("CRC mismatch"))?;
         let mut fields = &content[MAGIC.len() + 1..];
         let [flags, _, _] = fields.take_array()?;
         let (epoch, first, [count, length, part, parts]): (_, u64, [u32; 4]) = fields.take_borsh()?;
         if length as usize != fields.len() {
-            return Err(damaged("length mismatch"));
+            return Err(corrupt("length mismatch"));
         }
         let body = payload.slice_ref(fields);
         let header = EntryHeader { epoch, first, count, has_keys: flags & HAS_KEYS != 0, parts };
         if header.count == 0 {
-            return Err(damaged("it holds no transaction"));
+            return Err(corrupt("it holds no transaction"));
         }
         if first.checked_add(u64::from(count)).is_none() {
-            return Err(damaged("its transaction numbers are out of range"));
+            return Err(corrupt("its transaction numbers are out of range"));
         }
         if part >= header.parts {
-            return Err(damaged("its part number exceeds the part count"));
+            return Err(corrupt("its part number exceeds the part count"));
         }
         Ok(Self { header, part, body })
     }
@@ -305,10 +305,10 @@ impl BodyReader {
     /// Checks that the bytes fed so far are exactly the whole body.
     pub fn finish(self) -> Result<(), EntryError> {
         if !self.rest.is_empty() {
-            return Err(damaged("trailing bytes after the last transaction"));
+            return Err(corrupt("trailing bytes after the last transaction"));
         }
         if self.next != self.last + 1 {
-            return Err(damaged("a transaction is truncated"));
+            return Err(corrupt("a transaction is truncated"));
         }
         Ok(())
     }
@@ -318,7 +318,7 @@ impl BodyReader {
         let Some(open) = &mut self.open else { return self.begin(bytes) };
         if open.bytes_left == 0 {
             if open.effects_left != 0 && !self.skips_effects {
-                return Err(damaged("a transaction has fewer effects than declared"));
+                return Err(corrupt("a transaction has fewer effects than declared"));
             }
             let skipped = open.description_left.min(bytes.len());
             *bytes = &bytes[skipped..];
@@ -339,7 +339,7 @@ impl BodyReader {
             return Ok(skipped > 0);
         }
         if open.effects_left == 0 {
-            return Err(damaged("trailing bytes after a transaction's effects"));
+            return Err(corrupt("trailing bytes after a transaction's effects"));
         }
         let (mut encoded, is_whole) = match bytes.split_at_checked(open.bytes_left) {
             Some((encoded, _)) => (encoded, true),
@@ -371,13 +371,13 @@ impl BodyReader {
         };
         let [effects_left, bytes_left, keys, description_left] = transaction_head(head)?;
         if effects_left > bytes_left || bytes_left > TRANSACTION_BYTES_MAX {
-            return Err(damaged("transaction length mismatch"));
+            return Err(corrupt("transaction length mismatch"));
         }
         let Some((keys, rest)) = rest.split_at_checked(keys) else { return Ok(false) };
         let keyed = if keys.is_empty() {
             None
         } else {
-            let unreadable = |error| damaged(&format!("a transaction's keys cannot be read: {error}"));
+            let unreadable = |error| corrupt(&format!("a transaction's keys cannot be read: {error}"));
             Some(Keyed::decode(keys).map_err(unreadable)?)
         };
         *bytes = rest;
@@ -434,7 +434,7 @@ impl JoinedBodies<'_> {
     fn take(&mut self, mut count: usize, mut out: Option<&mut Vec<u8>>) -> Result<(), EntryError> {
         while count > 0 {
             if self.current.is_empty() {
-                self.current = self.others.next().ok_or_else(|| damaged("a transaction is truncated"))?;
+                self.current = self.others.next().ok_or_else(|| corrupt("a transaction is truncated"))?;
             }
             let piece = self.current.take_slice(count.min(self.current.len()))?;
             out.iter_mut().for_each(|out| out.extend_from_slice(piece));

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use samyama_graph::{Draft, Effect, View};
 use samyama_raft::Leadership;
 
-use crate::answer;
 use crate::engine::WriteResult;
 use crate::entry::{BodyReader, Entry, EntryBuilder, EntryPiece, EntryRecords, WriterEpoch};
 use crate::history::History;
@@ -16,6 +15,7 @@ use crate::history::record::{Description, Origin};
 use crate::history::segment::{HistorySegment, Position};
 use crate::keys::{ForwardKey, KeyTable, Keyed, TransactionKeys};
 use crate::state_machine::snapshot::{self, Content, SnapshotState};
+use crate::stored_results;
 
 /// Reads a log entry, and applies its effects to an empty graph.
 pub fn entry(bytes: &[u8]) {
@@ -23,7 +23,7 @@ pub fn entry(bytes: &[u8]) {
     let (mut reader, mut draft) = (BodyReader::new(&entry.header, false), Draft::default());
     let fed = reader.feed(&entry.body, &mut |piece| match piece {
         EntryPiece::Effect(_, effect) => drop(draft.apply(&effect)),
-        EntryPiece::End(_, keyed) => drop(keyed.map(|keyed| answer::read(&keyed.answers))),
+        EntryPiece::End(_, keyed) => drop(keyed.map(|keyed| stored_results::read(&keyed.stored_results))),
     });
     drop(fed.and_then(|()| reader.finish()));
     let Ok(records) = EntryRecords::of(&entry.header, &[entry.body], usize::MAX) else { return };
@@ -43,10 +43,21 @@ pub fn snapshot(mut bytes: &[u8]) {
 
 fn keyed() -> Keyed {
     let forward = ForwardKey { node: 1, incarnation: 2, sequence: 3, resolved_below: 1 };
-    let mut answers = Vec::new();
-    answer::record(7, samyama_graph::ReadScope::Restricted(9), &WriteResult::default(), &mut answers);
+    let mut stored_results = Vec::new();
+    stored_results::record(
+        7,
+        samyama_graph::ReadScope::Restricted(9),
+        &WriteResult::default(),
+        &mut stored_results,
+    );
     let keys = TransactionKeys { forward: Some(forward), client: Some(Arc::from("key")) };
-    Keyed { keys, is_abandoned: false, stamp_ms: 1, table_bytes_max: 1 << 20, answers: answers.into() }
+    Keyed {
+        keys,
+        is_abandoned: false,
+        stamp_ms: 1,
+        table_bytes_max: 1 << 20,
+        stored_results: stored_results.into(),
+    }
 }
 
 /// Returns a valid log entry with these effects and with keys. Returns None if they are too large.
@@ -66,7 +77,7 @@ pub fn sample_entry(effects: &[Effect]) -> Option<Vec<u8>> {
 /// Returns the valid content of a snapshot with this graph and with keys.
 pub fn sample_snapshot(view: View) -> Option<Vec<u8>> {
     let (mut keys, mut bytes) = (KeyTable::default(), Vec::new());
-    keys.note(keyed(), 1, 1);
+    keys.record(keyed(), 1, 1);
     let (history, state) =
         (History::after(Position::first(&view)), SnapshotState { view, ..SnapshotState::default() });
     snapshot::write(&Content { state, keys, history }, &mut bytes).ok()?;

@@ -30,7 +30,7 @@ pub trait Host: Send + Sync + 'static {
     fn sleep_until(&self, at: Instant) -> Boxed<()>;
     fn spawn(&self, task: Boxed<()>);
     /// Yields to other ready tasks.
-    fn give_way(&self) -> Boxed<()>;
+    fn yield_now(&self) -> Boxed<()>;
     /// Runs blocking work on a pool thread.
     fn on_pool(&self, work: Box<dyn FnOnce() + Send>);
     /// Runs blocking work at a low priority. Any thread may call it, and shutdown does not wait for it.
@@ -49,7 +49,7 @@ thread_local! {
 
 /// Makes [`Host::in_place`] block this thread without migrating its tasks, so that its runtime never gains a
 /// thread.
-pub fn keep_tasks_on_this_thread() {
+pub fn pin_tasks_to_thread() {
     KEEPS_TASKS.set(true);
 }
 
@@ -78,7 +78,7 @@ impl Host for Tokio {
         tokio::spawn(task);
     }
 
-    fn give_way(&self) -> Boxed<()> {
+    fn yield_now(&self) -> Boxed<()> {
         Box::pin(tokio::task::yield_now())
     }
 

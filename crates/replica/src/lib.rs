@@ -3,7 +3,7 @@
 //! 1. On the leader, [`writer`] executes writes serially on the head using [`engine`], packs their effects
 //!    into an `entry`, and proposes it through [`consensus`].
 //! 2. When a majority has the entry on disk, [`state_machine`] applies it on every node, and publishes the next view in [`state`].
-//! 3. [`submit`] handles leader failover. [`keys`] deduplicates retried writes, and [`answer`] stores their
+//! 3. [`submit`] handles leader failover. [`keys`] deduplicates retried writes, and [`stored_results`] stores their
 //!    results.
 //! 4. A linearizable read gets a [`read_index`], waits until that is applied, and runs with [`engine`] on the published view.
 //! 5. Recent transactions are retained in the [`history`] for archiving, the change feed and time travel.
@@ -13,7 +13,6 @@
 //! [`host`], so that `crates/sim` can run whole clusters in virtual time. `docs/architecture/glossary.md`
 //! explains *view*, *draft* and *head*.
 
-pub mod answer;
 pub mod catalog;
 pub mod consensus;
 pub mod engine;
@@ -29,5 +28,6 @@ pub mod read_index;
 pub mod salvage;
 pub mod state;
 pub mod state_machine;
+pub mod stored_results;
 pub mod submit;
 pub mod writer;

@@ -34,13 +34,13 @@ pub const CONTENDED_KINDS_MAX: usize = 8;
 /// The maximum number of proposed but unapplied entries.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 32;
 
-/// With this many entries in flight, the next is delayed until it reaches `ENTRY_BYTES_WORTH_IT` or
+/// With this many entries in flight, the next is delayed until it reaches `ENTRY_FLUSH_BYTES` or
 /// `ENTRY_SPACING_MIN` elapses. An extra entry costs each node as much as fifty small transactions added to
 /// an existing one. Two keep the disk busy: one flushes while the other waits.
-pub const ENTRIES_IN_FLIGHT_USUAL: usize = 2;
+pub const ENTRIES_IN_FLIGHT_TARGET: usize = 2;
 
 /// An entry of at least this size is proposed without delay.
-pub const ENTRY_BYTES_WORTH_IT: usize = 64 * 1024;
+pub const ENTRY_FLUSH_BYTES: usize = 64 * 1024;
 
 /// Smaller entries are spaced by half the commit latency, but at least by this much.
 pub const ENTRY_SPACING_MIN: Duration = Duration::from_millis(2);
@@ -58,10 +58,10 @@ pub const PARTS_IN_FLIGHT_MAX: usize = 8;
 pub const TRANSACTION_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// A keyed transaction stores result rows up to this size. Beyond it, only counters are stored.
-pub const ANSWERS_ROWS_BYTES_MAX: usize = 64 * 1024;
+pub const STORED_ROWS_BYTES_MAX: usize = 64 * 1024;
 
 /// The maximum total size of a keyed transaction's stored results.
-pub const ANSWERS_BYTES_MAX: usize = 96 * 1024;
+pub const STORED_RESULTS_BYTES_MAX: usize = 96 * 1024;
 
 /// The maximum length of an idempotency key. The log stores the combined length of key and owner in one byte.
 pub const CLIENT_KEY_BYTES_MAX: usize = 128;
@@ -99,7 +99,7 @@ pub const WRITER_QUEUE_MAX: usize = 16_384;
 
 /// The backoff after a rejected proposal. A partitioned leader rejects proposals immediately, so the writer
 /// would otherwise spin.
-pub const WRITER_PAUSE: Duration = Duration::from_millis(5);
+pub const WRITER_BACKOFF: Duration = Duration::from_millis(5);
 
 /// How often the writer checks for expired locks and statements.
 pub const WRITER_TICK: Duration = Duration::from_millis(50);
@@ -121,10 +121,10 @@ pub const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 pub const LEADER_WAIT: Duration = Duration::from_secs(2);
 
 /// The delay between read index requests while there is no leader.
-pub const READ_RETRY_PAUSE: Duration = Duration::from_millis(5);
+pub const READ_RETRY_DELAY: Duration = Duration::from_millis(5);
 
 /// The delay between attempts to reach the same leader.
-pub const FORWARD_RETRY_PAUSE: Duration = Duration::from_millis(25);
+pub const FORWARD_RETRY_DELAY: Duration = Duration::from_millis(25);
 
 /// A read that is still running after this time moves from the serving thread to the pool.
 pub const INLINE_READ_BUDGET: Duration = Duration::from_millis(1);

@@ -10,7 +10,7 @@ use samyama_raft::{LogIndex, ReadError};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::host::{Boxed, Host, within};
-use crate::limits::READ_RETRY_PAUSE;
+use crate::limits::READ_RETRY_DELAY;
 
 type ReadReply = oneshot::Sender<Result<LogIndex, ReadError>>;
 /// The maximum number of requests in flight.
@@ -22,10 +22,10 @@ pub struct ReadIndexBatcher {
 }
 
 impl ReadIndexBatcher {
-    /// `ask` requests a read index from the log. It must not reuse a response from before the call.
+    /// `request_index` requests a read index from the log. It must not reuse a response from before the call.
     pub fn start(
         host: Arc<dyn Host>,
-        ask: impl Fn(Duration) -> Boxed<Result<LogIndex, ReadError>> + Send + 'static,
+        request_index: impl Fn(Duration) -> Boxed<Result<LogIndex, ReadError>> + Send + 'static,
     ) -> Self {
         let (arrivals, mut waiting) = mpsc::unbounded_channel::<(Duration, ReadReply)>();
         let tasks = Arc::clone(&host);
@@ -36,7 +36,7 @@ impl ReadIndexBatcher {
                 let Ok(permit) = Arc::clone(&rounds).acquire_owned().await else { return };
                 if is_busy {
                     // Sessions whose requests have arrived run first, so that their reads join this round.
-                    tasks.give_way().await;
+                    tasks.yield_now().await;
                 }
                 let mut round = vec![first];
                 while let Ok(next) = waiting.try_recv() {
@@ -45,13 +45,13 @@ impl ReadIndexBatcher {
                 is_busy = round.len() > 1;
                 let timeout = round.iter().map(|(timeout, _)| *timeout).max().unwrap_or_default();
                 // Send the request only after all reads in this round have arrived.
-                let question = ask(timeout);
+                let request = request_index(timeout);
                 tasks.spawn(Box::pin(async move {
-                    let answer = question.await;
+                    let response = request.await;
                     drop(permit);
                     for (_, reply) in round {
                         // The reader may have been cancelled.
-                        drop(reply.send(answer.clone()));
+                        drop(reply.send(response.clone()));
                     }
                 }));
             }
@@ -65,21 +65,21 @@ impl ReadIndexBatcher {
         let deadline = self.host.now() + timeout;
         loop {
             let left = deadline.saturating_duration_since(self.host.now());
-            match self.ask(left).await {
+            match self.request_index(left).await {
                 Err(ReadError::NoLeader | ReadError::NoQuorum) if !left.is_zero() => {
-                    self.host.sleep_until(self.host.now() + READ_RETRY_PAUSE.min(left)).await;
+                    self.host.sleep_until(self.host.now() + READ_RETRY_DELAY.min(left)).await;
                 }
                 done => return done,
             }
         }
     }
 
-    async fn ask(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
-        let (reply, answer) = oneshot::channel();
+    async fn request_index(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
+        let (reply, response) = oneshot::channel();
         let stopped = || ReadError::Fatal("the node has stopped".into());
         self.arrivals.send((timeout, reply)).map_err(|_| stopped())?;
-        match within(&*self.host, timeout, answer).await {
-            Some(answer) => answer.map_err(|_| stopped())?,
+        match within(&*self.host, timeout, response).await {
+            Some(response) => response.map_err(|_| stopped())?,
             None => Err(ReadError::Timeout),
         }
     }

@@ -28,7 +28,7 @@ pub struct Encryption {
     /// Whether clients use TLS. `Off` if there is no certificate.
     clients: TlsUse,
     /// For new connections between nodes. None if these are not encrypted.
-    between_nodes: Option<watch::Sender<TlsConfigurations>>,
+    peer_tls: Option<watch::Sender<TlsConfigurations>>,
 }
 
 /// A new connection, ready for the first message.
@@ -42,13 +42,13 @@ pub enum AcceptedStream {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum Unopened {
+pub enum AcceptError {
     /// The client disconnected or sent nothing, which is routine.
     #[error(transparent)]
-    Gone(#[from] io::Error),
+    Disconnected(#[from] io::Error),
     /// The client and server TLS configurations are incompatible.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
 }
 
 impl Encryption {
@@ -59,21 +59,21 @@ impl Encryption {
     pub fn new(config: &Tls) -> Result<Self, TlsError> {
         let clients = if config.certificate_file.is_empty() { TlsUse::Off } else { config.clients };
         if clients == TlsUse::Off && config.peers == TlsUse::Off {
-            return Ok(Self { certificates: None, clients, between_nodes: None });
+            return Ok(Self { certificates: None, clients, peer_tls: None });
         }
         let certificates = Certificates::load(Files {
             certificate: config.certificate_file.clone().into(),
             key: config.key_file.clone().into(),
-            authorities: (config.peers != TlsUse::Off).then(|| config.authority_file.clone().into()),
+            ca_file: (config.peers != TlsUse::Off).then(|| config.authority_file.clone().into()),
         })?;
-        let between_nodes = certificates.between_nodes().map(watch::Sender::new);
-        Ok(Self { certificates: Some(Arc::new(certificates)), clients, between_nodes })
+        let peer_tls = certificates.peer_tls().map(watch::Sender::new);
+        Ok(Self { certificates: Some(Arc::new(certificates)), clients, peer_tls })
     }
 
     /// Returns the peer TLS configuration, or None if peer TLS is disabled. Handshakes run on the current
     /// runtime.
-    pub fn between_nodes(&self, config: &Tls, runtime: &Handle) -> Option<PeerTls> {
-        let configurations = self.between_nodes.as_ref()?.subscribe();
+    pub fn peer_tls(&self, config: &Tls, runtime: &Handle) -> Option<PeerTls> {
+        let configurations = self.peer_tls.as_ref()?.subscribe();
         Some(PeerTls::new(config.peers == TlsUse::Optional, configurations, runtime.clone()))
     }
 
@@ -101,7 +101,7 @@ impl Encryption {
     ///
     /// # Errors
     /// The client disconnects, times out or rejects the server certificate.
-    pub async fn open(&self, stream: TcpStream, limit: Duration) -> Result<AcceptedStream, Unopened> {
+    pub async fn open(&self, stream: TcpStream, limit: Duration) -> Result<AcceptedStream, AcceptError> {
         let opening = async {
             let mut first = [0];
             if stream.peek(&mut first).await? == 0 {
@@ -119,33 +119,33 @@ impl Encryption {
             match accepting.await {
                 Ok(encrypted) => Ok(AcceptedStream::Encrypted(Box::new(encrypted.into()))),
                 Err(error) if error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) => {
-                    Err(Unopened::Refused(format!("TLS handshake with a client failed: {error}")))
+                    Err(AcceptError::Rejected(format!("TLS handshake with a client failed: {error}")))
                 }
                 Err(error) => Err(error.into()),
             }
         };
         tokio::time::timeout(limit, opening).await.unwrap_or_else(|_| {
-            let what =
+            let message =
                 format!("the client did not complete the handshake within {} seconds", limit.as_secs());
-            Err(io::Error::new(io::ErrorKind::TimedOut, what).into())
+            Err(io::Error::new(io::ErrorKind::TimedOut, message).into())
         })
     }
 
     /// Reloads the certificate whenever its files change. Returns immediately if there is none.
     pub async fn follow(self: Arc<Self>) {
         let Some(certificates) = &self.certificates else { return };
-        say_when_it_expires(certificates);
+        log_expiry(certificates);
         loop {
             tokio::time::sleep(CERTIFICATE_POLL_INTERVAL).await;
-            let looking = Arc::clone(certificates);
+            let watched = Arc::clone(certificates);
             // File I/O may hang.
-            match tokio::task::spawn_blocking(move || looking.look()).await {
+            match tokio::task::spawn_blocking(move || watched.look()).await {
                 Ok(Some(Ok(()))) => {
-                    if let (Some(sender), Some(new)) = (&self.between_nodes, certificates.between_nodes()) {
+                    if let (Some(sender), Some(new)) = (&self.peer_tls, certificates.peer_tls()) {
                         sender.send_replace(new);
                     }
                     tracing::info!("the new certificate is used for new connections");
-                    say_when_it_expires(certificates);
+                    log_expiry(certificates);
                 }
                 Ok(Some(Err(error))) => {
                     tracing::error!(%error, "could not load the new certificate; keeping the old one");
@@ -157,7 +157,7 @@ impl Encryption {
     }
 }
 
-fn say_when_it_expires(certificates: &Certificates) {
+fn log_expiry(certificates: &Certificates) {
     let days = certificates.expires_in_s().div_euclid(24 * 60 * 60);
     if days < CERTIFICATE_DAYS_LEFT_MIN {
         tracing::warn!(days, "the certificate of this node expires soon or has expired: renew it");
@@ -168,9 +168,9 @@ fn say_when_it_expires(certificates: &Certificates) {
 
 /// Sends a final response and closes the connection. Drains the input first, because closing a socket with
 /// unread data can discard the response.
-pub async fn end_with(mut stream: TcpStream, answer: &[u8]) -> io::Result<()> {
+pub async fn end_with(mut stream: TcpStream, response: &[u8]) -> io::Result<()> {
     let mut unread = [0; 4096];
     let _read = stream.read(&mut unread).await?;
-    stream.write_all(answer).await?;
+    stream.write_all(response).await?;
     stream.shutdown().await
 }

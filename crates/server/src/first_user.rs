@@ -20,13 +20,13 @@ use samyama_session::node::NodeContext;
 const NAME: &str = "neo4j";
 /// The environment variable with the initial password.
 const VARIABLE: &str = "SAMYAMA_INITIAL_PASSWORD";
-const DRAWN_BYTES: usize = 15;
+const GENERATED_BYTES: usize = 15;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 struct FirstPassword {
     hash: Arc<str>,
     /// The generated password to print, if any. Others may see the output, so the user must change it.
-    drawn: Option<Arc<str>>,
+    generated: Option<Arc<str>>,
 }
 
 /// Creates the initial user once this node is the leader, and returns when a user exists. The password comes
@@ -35,7 +35,7 @@ pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
     let (mut prepared, mut last_error) = (None, String::new());
     let mut changes = node_context.shared_catalog().changes();
     while node_context.catalog().users.is_empty() {
-        let leads = node_context.system().raft.leader_now() == Some(node_context.settings.node);
+        let leads = node_context.system().raft.current_leader() == Some(node_context.settings.node);
         if leads && prepared.is_none() {
             match prepare(&node_context, &file).await {
                 Ok(ready) => prepared = Some(ready),
@@ -48,20 +48,21 @@ pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
                 }
             }
         }
-        if let Some(FirstPassword { hash, drawn }) = prepared.as_ref().filter(|_| leads) {
-            let arguments = vec![NAME.into(), Value::String(Arc::clone(hash)), drawn.is_some().into()];
-            if let Err(why) = run_command(&node_context, "admin.createFirstUser", arguments).await {
-                tracing::debug!("the initial user could not be created yet: {why}");
+        if let Some(FirstPassword { hash, generated }) = prepared.as_ref().filter(|_| leads) {
+            let arguments = vec![NAME.into(), Value::String(Arc::clone(hash)), generated.is_some().into()];
+            if let Err(reason) = run_command(&node_context, "admin.createFirstUser", arguments).await {
+                tracing::debug!("the initial user could not be created yet: {reason}");
             }
         }
         drop(tokio::time::timeout(POLL_INTERVAL, changes.changed()).await);
     }
     // Another node may have created the user with a different password.
     let stored = node_context.catalog().users.get(NAME).and_then(|user| user.password.clone());
-    let Some(FirstPassword { drawn, .. }) = prepared.filter(|own| Some(&own.hash) == stored.as_ref()) else {
+    let Some(FirstPassword { generated, .. }) = prepared.filter(|own| Some(&own.hash) == stored.as_ref())
+    else {
         return;
     };
-    match drawn {
+    match generated {
         None => tracing::info!("user `{NAME}` was created with the given password"),
         // Print regardless of the log level, because the password is not recorded anywhere else.
         Some(password) => write_stderr(
@@ -76,16 +77,16 @@ pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
 }
 
 async fn prepare(node_context: &NodeContext, file: &str) -> io::Result<FirstPassword> {
-    let given = given_password(file, std::env::var(VARIABLE).ok())?;
-    let is_drawn = given.is_none();
+    let given = configured_password(file, std::env::var(VARIABLE).ok())?;
+    let is_generated = given.is_none();
     let password: Arc<str> =
-        given.unwrap_or_else(|| URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; DRAWN_BYTES]>())).into();
+        given.unwrap_or_else(|| URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; GENERATED_BYTES]>())).into();
     let hash = node_context.security.passwords.hash(&password).await.map_err(io::Error::other)?;
-    Ok(FirstPassword { hash, drawn: is_drawn.then_some(password) })
+    Ok(FirstPassword { hash, generated: is_generated.then_some(password) })
 }
 
 /// Returns the operator-supplied password, if any.
-fn given_password(file: &str, variable: Option<String>) -> io::Result<Option<String>> {
+fn configured_password(file: &str, variable: Option<String>) -> io::Result<Option<String>> {
     let (text, origin) = if file.is_empty() {
         let Some(text) = variable else { return Ok(None) };
         (text, VARIABLE.to_owned())
@@ -97,8 +98,9 @@ fn given_password(file: &str, variable: Option<String>) -> io::Result<Option<Str
     };
     let password = text.trim_end_matches(['\r', '\n']);
     if password.chars().count() < PASSWORD_CHARACTERS_MIN {
-        let what = format!("{origin}: the password must have at least {PASSWORD_CHARACTERS_MIN} characters");
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
+        let message =
+            format!("{origin}: the password must have at least {PASSWORD_CHARACTERS_MIN} characters");
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
     }
     Ok(Some(password.to_owned()))
 }
@@ -110,18 +112,19 @@ mod tests {
 
     #[test]
     fn a_password_comes_from_the_file_or_else_from_the_environment() {
-        let directory = tempfile::tempdir().expect("there is a temporary directory");
+        let directory = tempfile::tempdir().expect("create a temporary directory");
         let path = directory.path().join("password");
-        std::fs::write(&path, "of the file\n").expect("it is written");
-        let file = path.to_str().expect("it is a text");
-        let given = |file: &str, variable: Option<&str>| given_password(file, variable.map(str::to_owned));
+        std::fs::write(&path, "of the file\n").expect("write the file");
+        let file = path.to_str().expect("valid UTF-8");
+        let given =
+            |file: &str, variable: Option<&str>| configured_password(file, variable.map(str::to_owned));
         assert_eq!(given(file, Some("of the variable")).ok().flatten().as_deref(), Some("of the file"));
         assert_eq!(given("", Some("of the variable")).ok().flatten().as_deref(), Some("of the variable"));
         assert_eq!(given("", None).ok().flatten(), None);
         for (file, variable, named) in
             [("/nowhere", None, "initial_password_file"), ("", Some("short"), VARIABLE)]
         {
-            let error = given(file, variable).expect_err("it cannot be used").to_string();
+            let error = given(file, variable).expect_err("invalid input").to_string();
             assert!(error.contains(named), "{error}");
         }
     }

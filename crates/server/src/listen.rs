@@ -18,10 +18,10 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tracing::Instrument;
 
-use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
+use crate::encryption::{AcceptError, AcceptedStream, Encryption, end_with};
 use crate::files;
 use crate::http::Queries;
-use crate::keepalive::notice_lost_peers;
+use crate::keepalive::enable_keepalive;
 use crate::statements::{ConnectionBackend, MeteredBackend};
 use crate::web_pages::WebPages;
 
@@ -33,7 +33,7 @@ pub struct BoltListener {
     encryption: Arc<Encryption>,
     node_context: Arc<NodeContext>,
     /// Rate-limits the logging of connection errors.
-    endings: LogThrottle,
+    error_throttle: LogThrottle,
 }
 
 impl BoltListener {
@@ -54,19 +54,19 @@ impl BoltListener {
         bolt.zones = Arc::new(BundledZones);
         bolt.pages = Arc::new(WebPages::new(config.security.web_origins.clone(), Arc::clone(&node_context)));
         let connections_max = files::connections_max(config, files_max);
-        let why_full = why_full(connections_max < config.limits.connections_max);
+        let limit_reason = limit_reason(connections_max < config.limits.connections_max);
         Self {
             backend,
             connections: Connections::new(
                 &node_context.shares,
                 &node_context.connections,
                 connections_max as u64,
-                why_full,
+                limit_reason,
             ),
             bolt: Arc::new(bolt),
             encryption,
             node_context,
-            endings: LogThrottle::default(),
+            error_throttle: LogThrottle::default(),
         }
     }
 
@@ -82,7 +82,7 @@ impl BoltListener {
     /// Serves a connection in a separate task. `forwarded_by` is the member that opened it on behalf of a
     /// client.
     async fn serve(self: &Arc<Self>, stream: PeerStream, forwarded_by: Option<u64>) {
-        notice_lost_peers(stream.socket());
+        enable_keepalive(stream.socket());
         samyama_base::polling::watch(stream.socket());
         let bolt_listener = Arc::clone(self);
         // This span identifies the connection in debug logs. It is disabled and free at other levels.
@@ -98,7 +98,7 @@ impl BoltListener {
                     throttle.pause(address).await;
                 }
                 failpoints::pass(Failpoint::Connection);
-                bolt_listener.speak(stream, forwarded_by, Arc::clone(&connection)).await
+                bolt_listener.serve_bolt(stream, forwarded_by, Arc::clone(&connection)).await
             });
             // Unwind-safe: a connection owns all its state and releases it on drop, as on a disconnect.
             match panics::contained_future(serving).await {
@@ -107,17 +107,17 @@ impl BoltListener {
                 }
                 Ok(Ok(())) => {}
                 Ok(Err(ConnectionError::NeverAuthenticated)) => {
-                    throttle.note(address);
+                    throttle.record(address);
                     tracing::debug!("a client disconnected before login");
                 }
                 // Abrupt disconnects are routine.
                 Ok(Err(ConnectionError::Io(error))) => tracing::debug!(%error, "connection lost"),
                 Ok(Err(error)) => {
-                    throttle.note(address);
-                    if let ConnectionError::Page(why) = &error {
-                        audit.note(Event::LogonFailed, Actor::new("", address), why);
+                    throttle.record(address);
+                    if let ConnectionError::Page(reason) = &error {
+                        audit.record(Event::LogonFailed, Actor::new("", address), reason);
                     }
-                    match bolt_listener.endings.due() {
+                    match bolt_listener.error_throttle.due() {
                         Some(suppressed) => {
                             tracing::info!(client = peer, suppressed, %error, "connection terminated")
                         }
@@ -132,7 +132,7 @@ impl BoltListener {
 
     /// Serves Bolt, over TLS if the client requests it. Forwarded connections come from the peer port, which
     /// has already negotiated any TLS.
-    async fn speak(
+    async fn serve_bolt(
         &self,
         stream: PeerStream,
         forwarded_by: Option<u64>,
@@ -148,8 +148,8 @@ impl BoltListener {
             MaybeTls::Plain(stream) => {
                 let opening = self.encryption.open(stream, bolt.limits.handshake_timeout);
                 opening.await.map_err(|error| match error {
-                    Unopened::Gone(_) => ConnectionError::NeverAuthenticated,
-                    Unopened::Refused(why) => ConnectionError::Handshake(why),
+                    AcceptError::Disconnected(_) => ConnectionError::NeverAuthenticated,
+                    AcceptError::Rejected(reason) => ConnectionError::Handshake(reason),
                 })?
             }
         };
@@ -173,7 +173,7 @@ impl BoltListener {
     }
 }
 
-fn why_full(is_short_of_files: bool) -> &'static str {
+fn limit_reason(is_short_of_files: bool) -> &'static str {
     if is_short_of_files { "the open file limit is reached" } else { "limits.connections_max is reached" }
 }
 

@@ -36,7 +36,7 @@ use samyama_session::database::{Database, DatabaseId};
 use samyama_session::forward::Forwarder;
 use samyama_session::history::retention::limit_histories;
 use samyama_session::limits::{COMPOSITES_MAX, POOL_THREADS_MAX, STREAMS_WAITING_MAX};
-use samyama_session::memory::{MemoryManager, keep_counting, keep_measuring};
+use samyama_session::memory::{MemoryManager, run_measurements, track_entity_count};
 use samyama_session::node::NodeContext;
 use samyama_session::node::databases::{OpenDatabases, seeds};
 use samyama_session::node::lifecycle::Lifecycle;
@@ -169,7 +169,7 @@ impl Node {
             )?;
             let served = serve(config, Arc::clone(&node_context), raft, seed, &inbound, &http_state).await;
             if served.is_err() {
-                node_context.lifecycle.begin_to_drain();
+                node_context.lifecycle.start_draining();
                 node_context.shutdown().await;
             }
             served
@@ -190,7 +190,7 @@ impl Node {
             tracing::info!(node = config.node.id, %bolt, peer, %http, "node started");
             let scheme = if http_state.encryption.is_off() { "http" } else { "https" };
             tracing::info!("the console is at {scheme}://{http}");
-            if !node_context.security.requires_logon() {
+            if !node_context.security.requires_login() {
                 tracing::info!(
                     "authentication is off: anyone who can reach the node has full access (security.authentication)"
                 );
@@ -245,7 +245,7 @@ impl Node {
     pub fn stop(&self, drain: bool) {
         let _stopping = self.stopping.lock();
         let Some(threads) = self.threads.lock().take() else { return };
-        self.node_context.lifecycle.begin_to_drain();
+        self.node_context.lifecycle.start_draining();
         threads.serving.block_on(async {
             if drain {
                 self.drain().await;
@@ -260,8 +260,8 @@ impl Node {
             }
         }
         threads.serving.block_on(async {
-            let leaving = self.node_context.lifecycle.stop_blocked_threads();
-            let _ = tokio::time::timeout(THREAD_END_TIMEOUT, leaving).await;
+            let disconnected = self.node_context.lifecycle.stop_blocked_threads();
+            let _ = tokio::time::timeout(THREAD_END_TIMEOUT, disconnected).await;
         });
         if let Some(isolated) = threads.isolated {
             isolated.shutdown_timeout(THREAD_END_TIMEOUT);
@@ -276,7 +276,7 @@ impl Node {
     /// Other members keep forwarding while this node is the leader, then replay their open transactions on
     /// the next one.
     async fn drain(&self) {
-        self.node_context.begin_to_stop();
+        self.node_context.mark_stopping();
         let deadline = Instant::now() + DRAIN_TIMEOUT;
         while self.node_context.registry.busy_clients() > 0 && Instant::now() < deadline {
             tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
@@ -285,12 +285,12 @@ impl Node {
         tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
         // Transfer concurrently, because there may be hundreds.
         let databases = self.node_context.databases();
-        join_all(databases.iter().map(|database| hand_over(database))).await;
+        join_all(databases.iter().map(|database| transfer_leadership(database))).await;
     }
 }
 
 /// Transfers leadership of a database, if this node is the leader and has a peer.
-async fn hand_over(database: &Database) {
+async fn transfer_leadership(database: &Database) {
     let (raft, database) = (&database.raft, &*database.name);
     let status = raft.status();
     let leads = status.leader == Some(status.id);
@@ -335,14 +335,14 @@ async fn serve(
         files::raise_limit()
     };
     let memory = Arc::clone(&http_state.starting.memory);
-    tokio::spawn(keep_measuring(Arc::downgrade(&memory)));
+    tokio::spawn(run_measurements(Arc::downgrade(&memory)));
 
     // Twice the peer connection timeout.
     let connect_timeout = Duration::from_millis(2 * config.raft.election_timeout_ms_max);
     let forwarder = Forwarder::new(raft, connect_timeout, config.limits.connections_max);
 
     let counted = Arc::clone(&node_context);
-    tokio::spawn(keep_counting(Arc::clone(&memory), move || counted.entity_count()));
+    tokio::spawn(track_entity_count(Arc::clone(&memory), move || counted.entity_count()));
 
     let backend = Arc::new(SessionFactory { node_context: Arc::clone(&node_context), forwarder });
     let statements = Arc::new(StatementMetrics::default());
@@ -431,16 +431,16 @@ fn open_log(
     let starting = &http_state.starting;
     let mut raft_config =
         config.raft_config().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-    raft_config.tls = http_state.encryption.between_nodes(&config.tls, serving);
+    raft_config.tls = http_state.encryption.peer_tls(&config.tls, serving);
     if raft_config.directory.is_none() {
         locked()?;
         let in_memory =
             InMemoryLog::new(config.node.id, config.advertised(), random_uuid(), machine, || true);
         return Ok(SystemLog { consensus: Consensus::InMemory(in_memory), process: None, thread: None });
     }
-    let in_directory = |error| about_directory(&config.node.data_directory, error);
+    let in_directory = |error| with_directory_context(&config.node.data_directory, error);
     let OpeningLog { thread, process, member } =
-        begin_to_open(raft_config, config.node.poll_time(), machine, Arc::clone(inbound))?;
+        start_opening(raft_config, config.node.poll_time(), machine, Arc::clone(inbound))?;
     let process = process.recv().map_err(|_| raft_thread_ended())?.map_err(in_directory)?;
     starting.follow(process.start_progress());
     locked()?;
@@ -455,7 +455,7 @@ struct OpeningLog {
     member: Receiver<io::Result<Member<Tokio>>>,
 }
 
-fn begin_to_open(
+fn start_opening(
     config: NodeConfig,
     poll_time: Duration,
     machine: Machine,
@@ -498,7 +498,7 @@ fn wait_for_member(
         match member.recv_timeout(START_POLL_INTERVAL) {
             Ok(opened) => break opened,
             Err(RecvTimeoutError::Disconnected) => return Err(raft_thread_ended()),
-            Err(RecvTimeoutError::Timeout) => starting.tell(),
+            Err(RecvTimeoutError::Timeout) => starting.log_progress(),
         }
     };
     starting.check().and(opened)
@@ -509,7 +509,7 @@ fn raft_thread_ended() -> io::Error {
 }
 
 /// Adds the data directory path to an OS error.
-fn about_directory(directory: &str, error: io::Error) -> io::Error {
+fn with_directory_context(directory: &str, error: io::Error) -> io::Error {
     let text = error.to_string();
     if text.contains(directory) || text.starts_with("listen.") {
         return error;
@@ -529,7 +529,7 @@ fn serving_runtime(end_node: EndNode, config: &Config) -> io::Result<Runtime> {
         .max_blocking_threads(writes_max + 2 * POOL_THREADS_MAX + COMPOSITES_MAX + STREAMS_WAITING_MAX)
         .thread_name("samyama-serve")
         .on_thread_start(move || {
-            panics::belong_to(Some(Arc::clone(&end_node)));
+            panics::set_fatal_handler(Some(Arc::clone(&end_node)));
             poller.enter();
         })
         .enable_all()
@@ -542,8 +542,8 @@ fn isolated_runtime(end_node: EndNode, workers: usize) -> io::Result<Runtime> {
         .worker_threads(workers)
         .thread_name("samyama-isolate")
         .on_thread_start(move || {
-            panics::belong_to(Some(Arc::clone(&end_node)));
-            samyama_replica::host::keep_tasks_on_this_thread();
+            panics::set_fatal_handler(Some(Arc::clone(&end_node)));
+            samyama_replica::host::pin_tasks_to_thread();
         })
         .enable_all()
         .build()

@@ -13,7 +13,7 @@ use samyama_session::memory::MemoryManager;
 use samyama_session::memory::meter::{self, MemoryLimit};
 use samyama_session::node::lifecycle::Lifecycle;
 
-const LINE_EVERY: Duration = Duration::from_secs(3);
+const LOG_INTERVAL: Duration = Duration::from_secs(3);
 /// Startup aborts when less than this percentage of the machine's or container's memory is free.
 const LEFT_PERCENT: u64 = 10;
 /// This much free memory always suffices, so that a small graph can load on a busy machine.
@@ -32,7 +32,7 @@ pub struct Starting {
     /// The number of progress messages logged.
     lines: AtomicU32,
     /// Why startup was aborted.
-    refusal: Arc<OnceLock<String>>,
+    rejection: Arc<OnceLock<String>>,
 }
 
 impl Starting {
@@ -43,20 +43,22 @@ impl Starting {
             progress: OnceLock::new(),
             began: Instant::now(),
             lines: AtomicU32::new(0),
-            refusal: Arc::default(),
+            rejection: Arc::default(),
         }
     }
 
     /// Starts monitoring snapshot and log loading, and aborts if memory runs out.
     pub fn follow(&self, progress: &Arc<StartProgress>) {
-        let (refusal, memory) = (Arc::clone(&self.refusal), Arc::clone(&self.memory));
-        let began_with_bytes = memory.figures().used_bytes;
+        let (rejection, memory) = (Arc::clone(&self.rejection), Arc::clone(&self.memory));
+        let initial_bytes = memory.stats().used_bytes;
         progress.guard(Some(Box::new(move |state, next_bytes| {
-            let Some(room) = meter::rooms().into_iter().find(|room| is_tight(room, state, next_bytes)) else {
+            let Some(limit) =
+                meter::memory_limits().into_iter().find(|limit| is_memory_low(limit, state, next_bytes))
+            else {
                 return true;
             };
-            let used_bytes = memory.figures().used_bytes;
-            refusal.get_or_init(|| too_large(state, &room, used_bytes, began_with_bytes));
+            let used_bytes = memory.stats().used_bytes;
+            rejection.get_or_init(|| too_large(state, &limit, used_bytes, initial_bytes));
             false
         })));
         // A node opens its directory once.
@@ -80,7 +82,9 @@ impl Starting {
 
     /// Fails if startup was aborted.
     pub fn check(&self) -> io::Result<()> {
-        self.refusal.get().map_or(Ok(()), |why| Err(io::Error::new(io::ErrorKind::OutOfMemory, why.as_str())))
+        self.rejection
+            .get()
+            .map_or(Ok(()), |reason| Err(io::Error::new(io::ErrorKind::OutOfMemory, reason.as_str())))
     }
 
     /// Marks loading as complete. Fails if startup was aborted.
@@ -90,8 +94,8 @@ impl Starting {
     }
 
     /// Logs progress if a message is due.
-    pub fn tell(&self) {
-        if self.began.elapsed() >= LINE_EVERY * (self.lines.load(Ordering::Relaxed) + 1) {
+    pub fn log_progress(&self) {
+        if self.began.elapsed() >= LOG_INTERVAL * (self.lines.load(Ordering::Relaxed) + 1) {
             self.lines.fetch_add(1, Ordering::Relaxed);
             tracing::info!("the node is starting: {}", self.describe());
         }
@@ -99,11 +103,11 @@ impl Starting {
 }
 
 /// Returns whether too little memory is left to continue.
-fn is_tight(room: &MemoryLimit, state: StartState, next_bytes: u64) -> bool {
-    let least = (room.bytes / 100 * LEFT_PERCENT).min(LEFT_BYTES_ENOUGH);
+fn is_memory_low(limit: &MemoryLimit, state: StartState, next_bytes: u64) -> bool {
+    let least = (limit.bytes / 100 * LEFT_PERCENT).min(LEFT_BYTES_ENOUGH);
     let next = if state.step == StartStep::AppliesLog { next_bytes * MEMORY_PER_ENTRY_BYTE } else { 0 };
     // A graph takes more memory than its snapshot takes on disk.
-    room.left_bytes < (least + next).max(state.snapshot_bytes_left)
+    limit.left_bytes < (least + next).max(state.snapshot_bytes_left)
 }
 
 fn percent(StartState { done, all, .. }: StartState) -> u64 {
@@ -113,7 +117,7 @@ fn percent(StartState { done, all, .. }: StartState) -> u64 {
 fn describe(state: StartState) -> String {
     let StartState { step, done, all, .. } = state;
     let percent = percent(state);
-    let in_mib = |what| format!("{what}, {percent} % ({} of {} MiB)", done / MIB, all / MIB);
+    let in_mib = |message| format!("{message}, {percent} % ({} of {} MiB)", done / MIB, all / MIB);
     match step {
         StartStep::Opens => "opening the data directory".into(),
         StartStep::ReadsLog => in_mib("step 1 of 3, reading the log"),
@@ -125,24 +129,24 @@ fn describe(state: StartState) -> String {
 }
 
 /// Returns the out-of-memory message, with an estimate of the memory required.
-fn too_large(state: StartState, room: &MemoryLimit, used_bytes: u64, began_with_bytes: u64) -> String {
-    let grown = used_bytes.saturating_sub(began_with_bytes);
+fn too_large(state: StartState, limit: &MemoryLimit, used_bytes: u64, initial_bytes: u64) -> String {
+    let grown = used_bytes.saturating_sub(initial_bytes);
     let needed = match state.step {
         // Memory grows in proportion to progress only while loading the snapshot.
         StartStep::ReadsSnapshot if state.done > 0 => {
             let whole = u128::from(grown) * u128::from(state.all) / u128::from(state.done);
             // The node needs a fifth of the machine's memory beyond the graph.
-            let bytes = (began_with_bytes + whole as u64) / 4 * 5;
+            let bytes = (initial_bytes + whole as u64) / 4 * 5;
             format!("about {} MiB", bytes / MIB)
         }
-        _ => format!("more than {} MiB", (room.bytes + state.snapshot_bytes_left) / MIB),
+        _ => format!("more than {} MiB", (limit.bytes + state.snapshot_bytes_left) / MIB),
     };
     format!(
         "the graph does not fit in memory. {} has {} MiB, of which {} MiB are left; this process used {} \
          MiB when startup was aborted ({}). Give it {needed}, and restart the node. No data was lost",
-        room.name,
-        room.bytes / MIB,
-        room.left_bytes / MIB,
+        limit.name,
+        limit.bytes / MIB,
+        limit.left_bytes / MIB,
         used_bytes / MIB,
         describe(state),
     )
@@ -153,15 +157,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_graph_that_is_too_large_is_told_with_numbers() {
+    fn the_out_of_memory_message_includes_an_estimate() {
         let state = StartState {
             step: StartStep::ReadsSnapshot,
             done: 50 * MIB,
             all: 200 * MIB,
             snapshot_bytes_left: 0,
         };
-        let room = MemoryLimit { name: "the cgroup /x".into(), bytes: 400 * MIB, left_bytes: 10 * MIB };
-        let text = too_large(state, &room, 390 * MIB, 90 * MIB);
+        let limit = MemoryLimit { name: "the cgroup /x".into(), bytes: 400 * MIB, left_bytes: 10 * MIB };
+        let text = too_large(state, &limit, 390 * MIB, 90 * MIB);
         for part in ["the cgroup /x has 400 MiB", "10 MiB are left", "used 390 MiB", "25 % (50 of 200 MiB)"] {
             assert!(text.contains(part), "{text}");
         }

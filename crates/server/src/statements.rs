@@ -29,7 +29,7 @@ use samyama_session::compile::plan_cache::PlanSource;
 use samyama_session::node::NodeContext;
 use samyama_session::node::slow_statements::SlowStatement;
 use samyama_session::run::{ContainedSession, SessionFactory};
-use samyama_session::security::redaction::{of_admitted, of_refused, password_position};
+use samyama_session::security::redaction::{password_position, redact_admitted, redact_rejected};
 use samyama_session::shares::connections::ClientConnection;
 
 /// Node-wide statement counters.
@@ -184,7 +184,7 @@ pub struct MeteredSession {
 
 impl Drop for MeteredSession {
     fn drop(&mut self) {
-        self.forget_all();
+        self.discard_all();
     }
 }
 
@@ -195,7 +195,7 @@ impl MeteredSession {
     }
 
     /// Drops unfinished statements and removes them from the running count.
-    fn forget_all(&mut self) {
+    fn discard_all(&mut self) {
         if !self.statements.is_empty() {
             self.metrics.own().running.fetch_sub(self.statements.len() as u64, Ordering::Relaxed);
         }
@@ -221,26 +221,27 @@ impl MeteredSession {
         }
         if self.slow.threshold.is_some_and(|threshold| statement.spent >= threshold) {
             count(&own.slow);
-            self.write_down(statement, outcome);
+            self.log_slow(statement, outcome);
         }
     }
 
-    fn write_down(&self, statement: &TrackedStatement, outcome: Result<&Map, &Failure>) {
+    fn log_slow(&self, statement: &TrackedStatement, outcome: Result<&Map, &Failure>) {
         let plan = match statement.plan {
             Some(PlanSource::Cached) => "cached",
             Some(PlanSource::Compiled) => "compiled",
             None => "unknown",
         };
         let is_admitted = statement.plan.is_some();
-        let query = if is_admitted { of_admitted(&statement.query) } else { of_refused(&statement.query) };
+        let query =
+            if is_admitted { redact_admitted(&statement.query) } else { redact_rejected(&statement.query) };
         let parameters = (self.slow.parameters
             && is_admitted
             && password_position(&statement.query).is_none())
         .then(|| {
             statement.parameters.iter().filter(|(name, _)| !is_from_session(name)).collect::<BTreeMap<_, _>>()
         })
-        .map(|parameters| of_admitted(&format!("{parameters:?}")));
-        self.node_context.slow.note(SlowStatement {
+        .map(|parameters| redact_admitted(&format!("{parameters:?}")));
+        self.node_context.slow.record(SlowStatement {
             at_ms: (now_ns() / 1_000_000) as i64,
             elapsed_ms: statement.spent.as_millis() as i64,
             plan_ms: statement.compile.as_millis() as i64,
@@ -371,7 +372,7 @@ impl Session for MeteredSession {
 
     async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {
         let reply = self.session.commit(forward).await;
-        self.forget_all();
+        self.discard_all();
         self.transaction = false;
         match &reply {
             Ok(_) => count(&self.metrics.own().committed),
@@ -385,7 +386,7 @@ impl Session for MeteredSession {
 
     async fn rollback(&mut self) -> Result<(), Failure> {
         let reply = self.session.rollback().await;
-        self.forget_all();
+        self.discard_all();
         self.transaction = false;
         count(&self.metrics.own().rolled_back);
         reply
@@ -397,7 +398,7 @@ impl Session for MeteredSession {
 
     async fn reset(&mut self) {
         self.session.reset().await;
-        self.forget_all();
+        self.discard_all();
         if std::mem::take(&mut self.transaction) {
             count(&self.metrics.own().rolled_back);
         }
@@ -409,7 +410,7 @@ impl Session for MeteredSession {
 
     fn logoff(&mut self) {
         self.session.logoff();
-        self.forget_all();
+        self.discard_all();
         self.transaction = false;
     }
 }

@@ -39,8 +39,8 @@ impl WebPages {
             || addresses().any(|address| is_same(&address.http) || is_same(&address.bolt))
     }
 
-    fn requires_logon(&self) -> bool {
-        self.node_context.security.requires_logon()
+    fn requires_login(&self) -> bool {
+        self.node_context.security.requires_login()
     }
 }
 
@@ -51,7 +51,7 @@ impl PagePolicy for WebPages {
             return None;
         }
         // A page can do nothing without a password, and browsers do not supply one automatically.
-        if self.allowed.is_empty() && self.requires_logon() {
+        if self.allowed.is_empty() && self.requires_login() {
             return None;
         }
         // The origin is untrusted and may be long.
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_named_by_number_as_localhost_or_as_it_is_advertised() {
+    fn ip_addresses_localhost_and_the_advertised_name_are_accepted() {
         for own in
             ["127.0.0.1:7474", "[::1]:7474", "localhost", "LOCALHOST:1", "db1.internal:7474", "10.0.0.1"]
         {
@@ -83,6 +83,6 @@ mod tests {
         {
             assert!(!is_own_name(other, "db1.internal:7474"), "{other}");
         }
-        assert!(!is_own_name("", ""), "no name is nobody's");
+        assert!(!is_own_name("", ""), "an empty name never matches");
     }
 }

@@ -17,19 +17,19 @@ use samyama_session::compile::frontend::{CompileError, CompileRequest, Frontend}
 use serde_json::{Value as Json, json};
 
 /// A front end that supports three queries.
-struct ByHand;
+struct HandwrittenPlans;
 
-impl Frontend for ByHand {
+impl Frontend for HandwrittenPlans {
     fn compile(&self, _: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError> {
         let argument = || json!({"op": "Argument", "info": {}});
         let (kind, columns, slots, input): (&str, Json, Json, Json) = match request.text.as_ref() {
             "ONE" => {
-                let one = json!([{"op": "Literal", "value": 1}]);
+                let literal = json!([{"op": "Literal", "value": 1}]);
                 (
                     "r",
                     json!([{"name": ["x"]}]),
                     json!([0]),
-                    json!({"op": "Projection", "info": {}, "input": argument(), "slots": [0], "expressions": one}),
+                    json!({"op": "Projection", "info": {}, "input": argument(), "slots": [0], "expressions": literal}),
                 )
             }
             "COUNT" => (
@@ -51,33 +51,33 @@ impl Frontend for ByHand {
         };
         let root = json!({"op": "ProduceResults", "info": {}, "input": input, "slots": slots});
         let plan = json!({"version": 1, "kind": kind, "mode": "run", "slots": 1, "columns": columns, "parameters": [], "root": root});
-        Ok(rmp_serde::to_vec_named(&plan).expect("JSON fits into MessagePack"))
+        Ok(rmp_serde::to_vec_named(&plan).expect("encode the plan"))
     }
 }
 
 fn start() -> Node {
     let config = Config::from_json(SETTINGS).expect("the settings are complete");
-    Node::start(&config, Arc::new(ByHand), common::procedures()).expect("a node in memory starts")
+    Node::start(&config, Arc::new(HandwrittenPlans), common::procedures()).expect("start the node")
 }
 
 /// Runs a statement. Returns its records as bytes with the last summary, or the code of its failure.
-async fn ask(
+async fn run_query(
     client: &mut Client,
     query: &str,
     options: Option<&TransactionOptions>,
 ) -> Result<(Vec<Vec<u8>>, Map), String> {
-    client.send_run(query, &Map::new(), options).expect("it can be written");
+    client.send_run(query, &Map::new(), options).expect("encode the request");
     client.send_pull(None, None, false);
-    client.flush().await.expect("it is sent");
+    client.flush().await.expect("send the request");
     let (mut records, mut summaries, mut failed) = (Vec::new(), Vec::new(), None);
     while summaries.len() + usize::from(failed.is_some()) < 2 {
-        match client.response().await.expect("an answer comes") {
+        match client.response().await.expect("read the response") {
             Response::Record(record) => records.push(record.to_vec()),
             Response::Success(summary) => summaries.push(summary),
             Response::Failure(failure) => {
                 failed = Some(failure.code);
                 if summaries.is_empty() {
-                    client.response().await.expect("PULL is answered");
+                    client.response().await.expect("PULL response");
                 }
                 break;
             }
@@ -86,11 +86,11 @@ async fn ask(
     }
     if let Some(code) = failed {
         client.send_reset();
-        client.flush().await.expect("it is sent");
-        client.response().await.expect("RESET is answered");
+        client.flush().await.expect("send the request");
+        client.response().await.expect("RESET response");
         return Err(code);
     }
-    Ok((records, summaries.pop().expect("there are two")))
+    Ok((records, summaries.pop().expect("two items")))
 }
 
 fn on_runtime<T>(work: impl Future<Output = T>) -> T {
@@ -102,15 +102,15 @@ fn on_runtime<T>(work: impl Future<Output = T>) -> T {
 }
 
 async fn connect(node: &Node) -> Client {
-    let address = node.addresses().bolt.expect("it listens");
-    let stream = tokio::net::TcpStream::connect(address).await.expect("it accepts");
+    let address = node.addresses().bolt.expect("listen address");
+    let stream = tokio::net::TcpStream::connect(address).await.expect("connect");
     let introduction = ClientOptions {
         versions: vec![Version::new(5, 8)],
         user_agent: Arc::from("test"),
         utc_patch: true,
         auth: Auth::none(),
     };
-    Client::connect(stream, &introduction).await.expect("it lets us in")
+    Client::connect(stream, &introduction).await.expect("log in")
 }
 
 fn count(records: &[Vec<u8>]) -> u8 {
@@ -123,71 +123,78 @@ fn statements_bookmarks_and_levels() {
     on_runtime(async {
         let mut client = connect(&node).await;
         let plain = TransactionOptions::default();
-        let (records, summary) = ask(&mut client, "ONE", Some(&plain)).await.expect("it runs");
+        let (records, summary) =
+            run_query(&mut client, "ONE", Some(&plain)).await.expect("the operation succeeds");
         assert_eq!(records, [[0x91, 0x01]]);
         assert!(summary.contains_key("bookmark") && summary.contains_key("statuses"), "{summary:?}");
-        let (_, summary) = ask(&mut client, "CREATE", Some(&plain)).await.expect("it runs");
+        let (_, summary) =
+            run_query(&mut client, "CREATE", Some(&plain)).await.expect("the operation succeeds");
         let bookmark = match summary.get("bookmark") {
             Some(Value::String(bookmark)) => Arc::clone(bookmark),
             other => panic!("{other:?}"),
         };
         assert_eq!(bookmark.as_ref(), "samyama:neo4j/1:2");
         let after = TransactionOptions { bookmarks: vec![bookmark], ..TransactionOptions::default() };
-        let (records, _) = ask(&mut client, "COUNT", Some(&after)).await.expect("it runs");
+        let (records, _) =
+            run_query(&mut client, "COUNT", Some(&after)).await.expect("the operation succeeds");
         assert_eq!(count(&records), 1);
         for (key, value, runs) in
             [("samyama.read", "stale", true), ("samyama.raed", "stale", false), ("mine", "x", true)]
         {
             let metadata = Arc::new(Map::from_pairs([(Arc::from(key), value.into())]));
             let options = TransactionOptions { metadata, ..TransactionOptions::default() };
-            assert_eq!(ask(&mut client, "COUNT", Some(&options)).await.is_ok(), runs, "{key}");
+            assert_eq!(run_query(&mut client, "COUNT", Some(&options)).await.is_ok(), runs, "{key}");
         }
         let reading = TransactionOptions { read_only: true, ..TransactionOptions::default() };
-        let refused = ask(&mut client, "CREATE", Some(&reading)).await.expect_err("it writes");
-        assert_eq!(refused, "Neo.ClientError.Statement.AccessMode");
+        let rejected =
+            run_query(&mut client, "CREATE", Some(&reading)).await.expect_err("the write succeeds");
+        assert_eq!(rejected, "Neo.ClientError.Statement.AccessMode");
         let elsewhere =
             TransactionOptions { database: Some(Arc::from("other")), ..TransactionOptions::default() };
-        let refused = ask(&mut client, "ONE", Some(&elsewhere)).await.expect_err("there is one database");
-        assert_eq!(refused, "Neo.ClientError.Database.DatabaseNotFound");
+        let rejected =
+            run_query(&mut client, "ONE", Some(&elsewhere)).await.expect_err("there is one database");
+        assert_eq!(rejected, "Neo.ClientError.Database.DatabaseNotFound");
     });
 }
 
 #[test]
-fn a_transaction_is_seen_when_it_is_committed_and_not_when_its_connection_goes() {
+fn a_transaction_is_visible_after_commit_and_rolls_back_on_disconnect() {
     let node = start();
     on_runtime(async {
-        let (mut one, mut other) = (connect(&node).await, connect(&node).await);
+        let (mut first, mut second) = (connect(&node).await, connect(&node).await);
         let plain = TransactionOptions::default();
-        one.send_begin(&plain).expect("it can be written");
-        one.flush().await.expect("it is sent");
-        one.response().await.expect("BEGIN is answered");
-        ask(&mut one, "CREATE", None).await.expect("it runs");
-        let (records, _) = ask(&mut one, "COUNT", None).await.expect("it runs");
-        assert_eq!(count(&records), 1, "it sees itself");
-        let (records, _) = ask(&mut other, "COUNT", Some(&plain)).await.expect("it runs");
-        assert_eq!(count(&records), 0, "nobody else does");
-        one.send_commit();
-        one.flush().await.expect("it is sent");
-        assert!(matches!(one.response().await, Ok(Response::Success(_))));
-        one.send_begin(&plain).expect("it can be written");
-        one.flush().await.expect("it is sent");
-        one.response().await.expect("BEGIN is answered");
-        ask(&mut one, "CREATE", None).await.expect("it runs");
-        drop(one);
-        let (records, _) = ask(&mut other, "COUNT", Some(&plain)).await.expect("it runs");
-        assert_eq!(count(&records), 1, "the first is there, the second is gone");
+        first.send_begin(&plain).expect("encode the request");
+        first.flush().await.expect("send the request");
+        first.response().await.expect("BEGIN response");
+        run_query(&mut first, "CREATE", None).await.expect("the operation succeeds");
+        let (records, _) = run_query(&mut first, "COUNT", None).await.expect("the operation succeeds");
+        assert_eq!(count(&records), 1, "a transaction sees its own writes");
+        let (records, _) =
+            run_query(&mut second, "COUNT", Some(&plain)).await.expect("the operation succeeds");
+        assert_eq!(count(&records), 0, "uncommitted writes are invisible to others");
+        first.send_commit();
+        first.flush().await.expect("send the request");
+        assert!(matches!(first.response().await, Ok(Response::Success(_))));
+        first.send_begin(&plain).expect("encode the request");
+        first.flush().await.expect("send the request");
+        first.response().await.expect("BEGIN response");
+        run_query(&mut first, "CREATE", None).await.expect("the operation succeeds");
+        drop(first);
+        let (records, _) =
+            run_query(&mut second, "COUNT", Some(&plain)).await.expect("the operation succeeds");
+        assert_eq!(count(&records), 1, "the first committed and the second rolled back");
     });
 }
 
 /// A server keeps responding briefly after a fatal error. Drivers and forwarding members must then switch to
 /// another node.
 #[test]
-fn a_node_that_has_failed_tells_clients_to_try_again() {
+fn a_failed_node_returns_retryable_errors() {
     let node = start();
     on_runtime(async {
         let mut client = connect(&node).await;
         node.node_context().lifecycle.end(Err(samyama_base::panics::Fatal::Disk("the disk is gone".into())));
-        let refused = ask(&mut client, "CREATE", Some(&TransactionOptions::default())).await;
-        assert_eq!(refused.err().as_deref(), Some("Neo.TransientError.General.DatabaseUnavailable"));
+        let rejected = run_query(&mut client, "CREATE", Some(&TransactionOptions::default())).await;
+        assert_eq!(rejected.err().as_deref(), Some("Neo.TransientError.General.DatabaseUnavailable"));
     });
 }

@@ -25,30 +25,30 @@ impl Frontend for NoFrontend {
 
 fn start() -> Node {
     let config = Config::from_json(SETTINGS).expect("the settings are complete");
-    Node::start(&config, Arc::new(NoFrontend), common::procedures()).expect("a node in memory starts")
+    Node::start(&config, Arc::new(NoFrontend), common::procedures()).expect("start the node")
 }
 
 fn get(address: SocketAddr, path: &str) -> (u16, String) {
-    let mut stream = TcpStream::connect(address).expect("it listens");
+    let mut stream = TcpStream::connect(address).expect("listen address");
     stream.set_read_timeout(Some(Duration::from_secs(10))).expect("a timeout is set");
     write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
         .expect("the request is sent");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("an answer comes");
-    let code = answer.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("it begins with a status");
-    let body = answer.split_once("\r\n\r\n").map(|(_, body)| body.to_owned()).unwrap_or_default();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("read the response");
+    let code = response.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("status line");
+    let body = response.split_once("\r\n\r\n").map(|(_, body)| body.to_owned()).unwrap_or_default();
     (code, body)
 }
 
 #[test]
-fn a_node_says_how_it_is() {
+fn a_node_reports_its_status() {
     let node = start();
-    let http = node.addresses().http.expect("it listens");
+    let http = node.addresses().http.expect("listen address");
     assert_eq!(get(http, "/health/live").0, 200);
     assert_eq!(get(http, "/health/ready").0, 200);
     assert_eq!(get(http, "/nowhere").0, 404);
     let (code, body) = get(http, "/status");
-    let status: serde_json::Value = serde_json::from_str(&body).expect("it is JSON");
+    let status: serde_json::Value = serde_json::from_str(&body).expect("valid JSON");
     assert_eq!(code, 200);
     assert_eq!(status["role"], "leader");
     assert_eq!(status["databases"][0]["applied_index"], 1, "the leader's first entry");
@@ -62,33 +62,30 @@ fn a_node_says_how_it_is() {
 }
 
 #[test]
-fn a_node_stops_once_and_for_all() {
+fn stopping_is_idempotent_and_final() {
     let node = start();
-    let http = node.addresses().http.expect("it listens");
-    assert!(node.wait(Duration::from_millis(1)).is_none(), "it runs");
+    let http = node.addresses().http.expect("listen address");
+    assert!(node.wait(Duration::from_millis(1)).is_none(), "the operation succeeds");
     node.stop(true);
     assert_eq!(node.wait(Duration::from_secs(10)), Some(Ok(())));
     node.stop(false);
-    assert!(TcpStream::connect(http).is_err(), "nobody listens any more");
-    assert!(
-        node.block_on(async {}, Duration::from_secs(1), || {}).is_none(),
-        "there is nothing left to run on"
-    );
+    assert!(TcpStream::connect(http).is_err(), "the listener is closed");
+    assert!(node.block_on(async {}, Duration::from_secs(1), || {}).is_none(), "the runtime has stopped");
 }
 
 #[test]
-fn a_wrong_configuration_names_the_key() {
+fn a_configuration_error_names_the_key() {
     for (from, to, named) in [
         ("\"timeout_ms\": 5000", "\"timeout_ms\": \"soon\"", "invalid type"),
         ("\"fsync\": true, ", "", "fsync"),
         ("\"dial\": {}", "\"dial\": {}, \"dail\": 1", "dail"),
         ("\"linearizable\"", "\"eventual\"", "eventual"),
     ] {
-        let error = Config::from_json(&SETTINGS.replace(from, to)).expect_err("it is wrong");
+        let error = Config::from_json(&SETTINGS.replace(from, to)).expect_err("invalid configuration");
         assert!(error.to_string().contains(named), "{error}");
     }
     let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    let address = taken.local_addr().expect("it is bound").to_string();
+    let address = taken.local_addr().expect("local address").to_string();
     let config = Config::from_json(
         &SETTINGS.replace("\"bolt\": \"127.0.0.1:0\"", &format!("\"bolt\": \"{address}\"")),
     );

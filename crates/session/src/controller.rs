@@ -22,14 +22,14 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Initializes a new cluster, then reruns the placement policy after every membership change. `seed`
 /// identifies the seed for a new cluster's default database.
-pub async fn keep_placement(node_context: Arc<NodeContext>, seed: Option<String>) {
+pub async fn maintain_placement(node_context: Arc<NodeContext>, seed: Option<String>) {
     let (raft, warnings) = (&node_context.system().raft, LogThrottle::default());
 
     let mut leader = raft.leader();
     loop {
         leader.mark_seen();
-        if (node_context.catalog().is_initialised() || have_all_met(&node_context).await)
-            && raft.leader_now() == Some(node_context.settings.node)
+        if (node_context.catalog().is_initialized() || have_all_met(&node_context).await)
+            && raft.current_leader() == Some(node_context.settings.node)
             && !node_context.catalog().is_placed_on(&raft.status().members)
         {
             let done = run_command(
@@ -38,10 +38,10 @@ pub async fn keep_placement(node_context: Arc<NodeContext>, seed: Option<String>
                 vec![seed.clone().map_or(Value::Null, Value::from)],
             )
             .await;
-            if let Err(why) = done
+            if let Err(reason) = done
                 && let Some(suppressed) = warnings.due()
             {
-                tracing::info!(suppressed, "could not place databases on the current members yet: {why}");
+                tracing::info!(suppressed, "could not place databases on the current members yet: {reason}");
             }
         }
         if let Ok(Err(_)) = tokio::time::timeout(POLL_INTERVAL, leader.changed()).await {
@@ -96,7 +96,7 @@ pub async fn run_command(
         origin: None,
     });
     match interpret(system.writer.run(JobKind::Write { statement }).await) {
-        Ok(Completion::Executed(answer)) => answer.outcome.map(drop).map_err(|error| error.message),
+        Ok(Completion::Executed(response)) => response.outcome.map(drop).map_err(|error| error.message),
         Ok(Completion::Duplicate(_)) => Ok(()),
         Err(error) => Err(error.into_failure().message),
     }

@@ -13,29 +13,29 @@ use samyama_base::panics::{Fatal, PanicId};
 use samyama_exec::{ErrorKind, ExecError};
 use samyama_graph::{Map, Value};
 use samyama_raft::{LogIndex, ReadError};
-use samyama_replica::limits::ANSWERS_ROWS_BYTES_MAX;
+use samyama_replica::limits::STORED_ROWS_BYTES_MAX;
 
 use crate::compile::frontend::CompileError;
 
 pub use samyama_replica::writer::failures::{
-    no_leader, of_refusal, panicked, read_only_database, timed_out, timed_out_waiting, unknown,
+    from_rejection, no_leader, panicked, read_only_database, timed_out, timed_out_waiting, unknown,
 };
 
 /// Adds a string to a diagnostic record, unless it is empty.
-fn note(diagnostics: &mut Map, key: &str, text: &str) {
+fn add_diagnostic(diagnostics: &mut Map, key: &str, text: &str) {
     if !text.is_empty() {
         diagnostics.insert(Arc::from(key), Value::from(text));
     }
 }
 
 /// The statement uses an alias, but this node's catalog is out of date.
-pub fn list_behind() -> Failure {
+pub fn stale_catalog() -> Failure {
     let message = "Nothing was done: this node is behind, and does not know the current alias or home database. Use another node.";
     Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, message)
 }
 
 /// The statement targets a different database from earlier statements in its transaction.
-pub fn another_database(open: &str, wanted: &str) -> Failure {
+pub fn database_mismatch(open: &str, wanted: &str) -> Failure {
     let message = format!(
         "Accessing more than one database per transaction is not allowed. Attempted access to {wanted}, \
          currently using {open}. Run the statement in a separate transaction."
@@ -53,13 +53,13 @@ pub fn alias_after_command(alias: &str) -> Failure {
 
 /// The statement uses several graphs outside a composite database.
 pub fn several_graphs(name: &str, is_dynamic: bool) -> Failure {
-    let (what, status) = if is_dynamic {
+    let (message, status) = if is_dynamic {
         ("Dynamic graph lookup not allowed here.", gql::GRAPH_FUNCTION_NEEDS_COMPOSITE)
     } else {
         ("Multiple graphs in the same query not allowed here.", gql::MULTIPLE_GRAPHS)
     };
     let message = format!(
-        "{what} This feature is only available on composite databases.\nAttempted to access graph {name}"
+        "{message} This feature is only available on composite databases.\nAttempted to access graph {name}"
     );
     Failure::new(codes::SYNTAX_ERROR, status, message)
 }
@@ -106,19 +106,19 @@ pub fn as_error(failure: Failure) -> ExecError {
 pub fn interned(text: &str) -> &'static str {
     static KEPT: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut known = KEPT.lock();
-    if let Some(one) = known.get(text) {
-        return one;
+    if let Some(cached) = known.get(text) {
+        return cached;
     }
-    let one: &'static str = Box::leak(text.into());
-    known.insert(one);
-    one
+    let cached: &'static str = Box::leak(text.into());
+    known.insert(cached);
+    cached
 }
 
-pub fn of_compilation(error: &CompileError) -> Failure {
+pub fn from_compile_error(error: &CompileError) -> Failure {
     let mut diagnostics = Map::new();
-    note(&mut diagnostics, "_error_type", &error.error_type);
-    note(&mut diagnostics, "_phase", &error.phase);
-    note(&mut diagnostics, "_detail", &error.detail);
+    add_diagnostic(&mut diagnostics, "_error_type", &error.error_type);
+    add_diagnostic(&mut diagnostics, "_phase", &error.phase);
+    add_diagnostic(&mut diagnostics, "_detail", &error.detail);
     if error.line > 0 {
         let position = [("offset", error.offset), ("line", error.line), ("column", error.column)];
         let position = Map::from_pairs(position.map(|(key, at)| (Arc::from(key), Value::Integer(at))));
@@ -127,34 +127,34 @@ pub fn of_compilation(error: &CompileError) -> Failure {
     Failure { diagnostics, ..Failure::new(&*error.code, &*error.gql_status, error.message.to_string()) }
 }
 
-pub fn of_execution(error: &ExecError, client_timeout: bool) -> Failure {
+pub fn from_exec_error(error: &ExecError, client_timeout: bool) -> Failure {
     let mut failure = match error.kind {
         ErrorKind::TimedOut => timed_out(client_timeout),
         ErrorKind::Cancelled => Failure::terminated(),
         _ => Failure::new(error.code, error.gql_status, error.message.clone()),
     };
-    note(&mut failure.diagnostics, "_error_type", error.error_type);
-    note(&mut failure.diagnostics, "_phase", "runtime");
-    note(&mut failure.diagnostics, "_detail", error.detail);
+    add_diagnostic(&mut failure.diagnostics, "_error_type", error.error_type);
+    add_diagnostic(&mut failure.diagnostics, "_phase", "runtime");
+    add_diagnostic(&mut failure.diagnostics, "_detail", error.detail);
     failure
 }
 
 /// The write panicked and may have committed.
 pub fn panicked_in_commit(id: PanicId) -> Failure {
-    let what = format!(
+    let message = format!(
         "An internal error occurred, and the outcome of the transaction is unknown. Check before you run it again. \
          Please report this bug with the statement and entry {id} of the node's log."
     );
-    Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, what)
+    Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, message)
 }
 
 /// The node running `CALL { } IN TRANSACTIONS` was lost.
-pub fn unknown_batches(node: u64, why: &str) -> Failure {
+pub fn unknown_batches(node: u64, reason: &str) -> Failure {
     Failure::new(
         codes::COMMIT_FAILED,
         gql::OUTCOME_UNKNOWN,
         format!(
-            "Node {node}, which ran the batches, was lost ({why}). The reported batches are committed; the outcome of the \
+            "Node {node}, which ran the batches, was lost ({reason}). The reported batches are committed; the outcome of the \
              running batch is unknown."
         ),
     )
@@ -216,7 +216,7 @@ pub fn rows_not_kept(index: LogIndex) -> Failure {
         gql::UNEXPECTED_ERROR,
         format!(
             "The statement was committed before, under the same key, at log index {index}. Its rows were not retained: \
-             they exceed {ANSWERS_ROWS_BYTES_MAX} bytes or nest too deeply, or the user's read privileges have changed. \
+             they exceed {STORED_ROWS_BYTES_MAX} bytes or nest too deeply, or the user's read privileges have changed. \
              Discard the rows to get its counters."
         ),
     )
@@ -262,7 +262,7 @@ pub fn leader_lost() -> Failure {
 }
 
 /// Replaying a transaction after a failover produced different results.
-pub fn another_answer() -> Failure {
+pub fn replay_mismatch() -> Failure {
     Failure::new(
         codes::OUTDATED,
         gql::CONFLICT,
@@ -299,30 +299,30 @@ pub fn stopping() -> Failure {
 }
 
 /// The server failed and is about to exit, so drivers and forwarding members must try another node.
-pub fn server_failed(why: &Fatal) -> Failure {
+pub fn server_failed(reason: &Fatal) -> Failure {
     Failure::new(
         codes::UNAVAILABLE,
         gql::DATABASE_UNAVAILABLE,
-        format!("Nothing was done: this node has failed and is shutting down: {why}"),
+        format!("Nothing was done: this node has failed and is shutting down: {reason}"),
     )
 }
 
 /// The embedded database failed. Not retryable.
-pub fn embedded_failed(why: &Fatal) -> Failure {
+pub fn embedded_failed(reason: &Fatal) -> Failure {
     Failure::new(
         codes::UNKNOWN_ERROR,
         gql::INTERNAL_ERROR,
-        format!("Nothing was done: the database has failed, and must be closed and opened again: {why}"),
+        format!("Nothing was done: the database has failed, and must be closed and opened again: {reason}"),
     )
 }
 
 /// The node is not a cluster member, so its data is stale or absent. The client should use another node.
-pub fn no_member(why: &str) -> Failure {
-    Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, format!("Nothing was done: {why}."))
+pub fn not_a_member(reason: &str) -> Failure {
+    Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, format!("Nothing was done: {reason}."))
 }
 
 /// No read index could be obtained.
-pub fn of_read(error: &ReadError) -> Failure {
+pub fn from_read_error(error: &ReadError) -> Failure {
     match error {
         ReadError::NoLeader | ReadError::NoQuorum | ReadError::Timeout => Failure::new(
             codes::UNAVAILABLE,
@@ -332,24 +332,24 @@ pub fn of_read(error: &ReadError) -> Failure {
             ),
         ),
         // The node is stopping or has failed. Another member can serve the read.
-        ReadError::Fatal(why) => Failure::new(
+        ReadError::Fatal(reason) => Failure::new(
             codes::UNAVAILABLE,
             gql::DATABASE_UNAVAILABLE,
-            format!("This node is shutting down: {why}"),
+            format!("This node is shutting down: {reason}"),
         ),
     }
 }
 
-pub fn not_logged_on() -> Failure {
-    let what =
+pub fn not_logged_in() -> Failure {
+    let message =
         "This database requires authentication: log in with a user name and a password (scheme `basic`).";
-    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, what)
+    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, message)
 }
 
 /// Used for both a wrong password and an unknown user.
 pub fn wrong_credentials() -> Failure {
-    let what = "The user name or the password is wrong, or the user is suspended.";
-    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, what)
+    let message = "The user name or the password is wrong, or the user is suspended.";
+    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, message)
 }
 
 /// The token was rejected. The audit log has the reason.
@@ -375,11 +375,11 @@ pub fn no_token_keys() -> Failure {
 }
 
 pub fn unknown_scheme(scheme: &str) -> Failure {
-    let what = format!(
+    let message = format!(
         "The authentication scheme `{scheme}` is not supported; use basic, or bearer if the server has an identity provider \
          (oidc.issuer)."
     );
-    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, what)
+    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, message)
 }
 
 pub fn too_many_attempts() -> Failure {
@@ -391,43 +391,44 @@ pub fn too_many_attempts() -> Failure {
 }
 
 /// The connection's user no longer exists.
-pub fn user_gone(name: &str) -> Failure {
-    let what =
+pub fn user_removed(name: &str) -> Failure {
+    let message =
         format!("The user `{name}` was dropped, renamed or suspended since this connection was opened.");
-    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, what)
+    Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, message)
 }
 
 /// The user lost a privilege during the transaction. Retryable, because the transaction may not need it.
 pub fn rights_changed() -> Failure {
-    let what =
+    let message =
         "Run the transaction again: its user has lost a privilege since it began. Nothing was committed.";
-    Failure::new(codes::OUTDATED, gql::ACCESS_DENIED, what)
+    Failure::new(codes::OUTDATED, gql::ACCESS_DENIED, message)
 }
 
 /// The node's lease on `system` has expired.
 pub fn users_outdated(staleness_max: Duration) -> Failure {
-    let what = format!(
+    let message = format!(
         "This node cannot authorize users: it has not heard from the leader of `system` within \
          security.staleness_max_ms ({}), or since it started. Use another node.",
         staleness_max.as_millis()
     );
-    Failure::new(codes::UNAVAILABLE, gql::ACCESS_DENIED, what)
+    Failure::new(codes::UNAVAILABLE, gql::ACCESS_DENIED, message)
 }
 
 /// Returns whether this is an authentication or authorization failure.
-pub fn is_about_security(failure: &Failure) -> bool {
+pub fn is_security_failure(failure: &Failure) -> bool {
     failure.gql_status == gql::ACCESS_DENIED || failure.code.starts_with("Neo.ClientError.Security.")
 }
 
 pub fn cannot_impersonate(name: &str) -> Failure {
-    let what = format!("Permission denied: there is no user `{name}`, or you may not impersonate that user.");
-    Failure::new(codes::FORBIDDEN, gql::ACCESS_DENIED, what)
+    let message =
+        format!("Permission denied: there is no user `{name}`, or you may not impersonate that user.");
+    Failure::new(codes::FORBIDDEN, gql::ACCESS_DENIED, message)
 }
 
 /// An administration command was sent while impersonating another user.
 pub fn command_under_impersonation() -> Failure {
-    let what = "Permission denied: users, roles, privileges, databases and aliases cannot be changed while impersonating a user.";
-    Failure::new(codes::FORBIDDEN, gql::ACCESS_DENIED, what)
+    let message = "Permission denied: users, roles, privileges, databases and aliases cannot be changed while impersonating a user.";
+    Failure::new(codes::FORBIDDEN, gql::ACCESS_DENIED, message)
 }
 
 /// The user must change the password first.
@@ -458,13 +459,13 @@ pub fn parameter_missing(names: &[Arc<str>]) -> Failure {
         gql::INVALID_PARAMETER,
         format!("Expected parameter(s): {list}"),
     );
-    note(&mut failure.diagnostics, "_error_type", "ParameterMissing");
-    note(&mut failure.diagnostics, "_phase", "runtime");
-    note(&mut failure.diagnostics, "_detail", "MissingParameter");
+    add_diagnostic(&mut failure.diagnostics, "_error_type", "ParameterMissing");
+    add_diagnostic(&mut failure.diagnostics, "_phase", "runtime");
+    add_diagnostic(&mut failure.diagnostics, "_detail", "MissingParameter");
     failure
 }
 
-pub fn not_initialised() -> Failure {
+pub fn not_initialized() -> Failure {
     Failure::new(
         codes::DATABASE_UNAVAILABLE,
         gql::DATABASE_UNAVAILABLE,
@@ -473,13 +474,13 @@ pub fn not_initialised() -> Failure {
 }
 #[cfg(test)]
 mod tests {
-    use samyama_replica::writer::Refusal;
+    use samyama_replica::writer::Rejection;
 
     use super::*;
 
     #[test]
-    fn a_full_disk_of_a_leader_is_told_and_not_asked_again() {
-        let full = of_refusal(&Refusal::NoRoom("the disk is full".into()));
+    fn a_full_leader_disk_is_reported_without_retrying() {
+        let full = from_rejection(&Rejection::NoSpace("the disk is full".into()));
         assert!(!is_not_done(&full), "the client would be told that no leader is known");
         assert!(full.message.contains("the disk is full"));
         for other in [no_leader(), stopping(), leader_lost(), not_a_leader(1, 2)] {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// A forwarded request times out if the leader sends nothing, not even a keepalive, for this long.
-pub const FORWARD_SILENCE_MAX: Duration = Duration::from_secs(5);
+pub const FORWARD_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The maximum number of concurrent connection attempts per member. A larger burst makes all handshakes time
 /// out.
@@ -67,7 +67,7 @@ pub const PLAN_BYTES_PER_BYTE: usize = 7;
 
 /// The plan document size limit: a factor per query byte, plus a fixed allowance.
 pub const PLAN_BYTES_PER_TEXT_BYTE: usize = 100;
-pub const PLAN_BYTES_BESIDE_TEXT: usize = 4 * 1024 * 1024;
+pub const PLAN_BYTES_BASE: usize = 4 * 1024 * 1024;
 
 /// The maximum number of redirects that LOAD CSV follows.
 pub const CSV_REDIRECTS_MAX: usize = 5;
@@ -82,7 +82,7 @@ pub const ROUTING_TTL_SECONDS: i64 = 10;
 pub const THREAD_PLANS_MAX: usize = 128;
 
 /// A thread-local plan cache is cleared after this many lookups, so that it follows the workload.
-pub const THREAD_PLANS_QUESTIONS: u32 = 100_000;
+pub const THREAD_PLAN_LOOKUPS_MAX: u32 = 100_000;
 
 /// The maximum size of a query and its parameter types in the thread-local cache.
 pub const THREAD_PLAN_KEY_BYTES_MAX: usize = 4 * 1024;
@@ -100,7 +100,7 @@ pub const COMPILATIONS_OF_USERS_MAX: usize = 32;
 pub const ADMINISTRATOR_RESERVE: u64 = 8;
 
 /// This many clients can try to log in when all connections are taken.
-pub const LOGON_RESERVE: u64 = 32;
+pub const LOGIN_RESERVE: u64 = 32;
 
 /// The maximum size of transaction metadata, which administrators must be able to list.
 pub const METADATA_BYTES_MAX: usize = 16 * 1024;
@@ -147,8 +147,8 @@ pub const HISTORY_PARTS_WHEN_FULL: u64 = 64;
 pub const CHANGES_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// How long a historical graph stays cached after it was last requested.
-pub const PAST_GRAPH_KEPT: Duration = Duration::from_secs(10);
+pub const HISTORICAL_GRAPH_TTL: Duration = Duration::from_secs(10);
 
 /// The initial and maximum backoff for ON ERROR RETRY. The delay doubles on each retry.
-pub const BATCH_RETRY_PAUSES: std::ops::RangeInclusive<Duration> =
+pub const BATCH_RETRY_BACKOFF: std::ops::RangeInclusive<Duration> =
     Duration::from_millis(10)..=Duration::from_secs(1);

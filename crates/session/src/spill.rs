@@ -27,12 +27,12 @@ pub struct Space {
 
 impl SpillSpace for Space {
     fn create(&self) -> Result<Box<dyn SpillFile>, ExecError> {
-        let file = self.directory.temporary_file().map_err(refusal)?;
+        let file = self.directory.temporary_file().map_err(rejection)?;
         Ok(Box::new(Blocks { file, space: self.clone(), bytes: 0, blocks: Vec::new(), permits: Vec::new() }))
     }
 }
 
-fn refusal(reason: impl std::fmt::Display) -> ExecError {
+fn rejection(reason: impl std::fmt::Display) -> ExecError {
     ExecError::memory_limit(format!(
         "The query needs more memory than limits.query_memory_bytes_max, and cannot spill to disk: \
          {reason}. Sort or group fewer rows at a time."
@@ -55,25 +55,25 @@ impl SpillFile for Blocks {
         let Space { quota, tenant, .. } = &self.space;
         self.permits.push(quota.try_acquire(tenant, length).ok_or_else(|| {
             let mut error =
-                refusal(format!("limits.spill_bytes_max ({} bytes) is exhausted", quota.capacity));
+                rejection(format!("limits.spill_bytes_max ({} bytes) is exhausted", quota.capacity));
             error.message.extend(tenant.describe_shares());
             error
         })?);
         if file_system(&self.space.directory).is_some_and(|disk| disk.free_bytes < RESERVED_BYTES + length) {
-            return Err(refusal("the disk is nearly full"));
+            return Err(rejection("the disk is nearly full"));
         }
         self.blocks.push((offset, block.len(), crc32c::crc32c(block)));
-        self.file.write_all_at(block, offset).map_err(refusal)
+        self.file.write_all_at(block, offset).map_err(rejection)
     }
 
     fn read(&self, block: usize) -> Result<Vec<u8>, ExecError> {
         let (offset, length, checksum) = self.blocks[block];
         let mut bytes = vec![0; length];
-        self.file.read_exact_at(&mut bytes, offset).map_err(refusal)?;
+        self.file.read_exact_at(&mut bytes, offset).map_err(rejection)?;
         if crc32c::crc32c(&bytes) == checksum {
             Ok(bytes)
         } else {
-            Err(refusal("the disk returned corrupt data"))
+            Err(rejection("the disk returned corrupt data"))
         }
     }
 }

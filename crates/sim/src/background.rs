@@ -91,7 +91,7 @@ impl StateMachine for Chain {
 pub async fn write_on(member: Member<Simulated>, process: Arc<SimProcess>) {
     loop {
         sleep(process.world.delay(Duration::from_millis(30))).await;
-        if member.leader_now() == Some(process.node) {
+        if member.current_leader() == Some(process.node) {
             let payload = Bytes::from(vec![member.group().0 as u8; process.world.between(1, 300) as usize]);
             // It does not matter whether the write succeeds.
             drop(SimRuntime::timeout(PROPOSAL_TIMEOUT, member.propose(payload)).await);

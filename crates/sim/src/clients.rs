@@ -16,7 +16,7 @@ use samyama_exec::{CancelFlag, Plan};
 use samyama_graph::Value;
 use samyama_raft::{LogIndex, MemberId, Runtime};
 use samyama_replica::submit::{AttemptError, SubmitError};
-use samyama_replica::writer::{Refusal, Reply};
+use samyama_replica::writer::{Rejection, Reply};
 
 use crate::cluster::{Cluster, NoResponse, Running};
 use crate::forwarding::{Write, pay_anywhere, write_anywhere};
@@ -191,9 +191,9 @@ impl Workload {
         let sending = move |running: Running| async move {
             let mut outcomes = Vec::new();
             for reply in running.writer.run_in_order(statements) {
-                outcomes.push(match reply.await.unwrap_or(Reply::Refused(Refusal::Unknown)) {
-                    Reply::Answer(answer) if answer.outcome.is_ok() => ClientOutcome::Done,
-                    Reply::Refused(Refusal::Unknown) => ClientOutcome::Unknown,
+                outcomes.push(match reply.await.unwrap_or(Reply::Rejected(Rejection::Unknown)) {
+                    Reply::Response(stored_results) if stored_results.outcome.is_ok() => ClientOutcome::Done,
+                    Reply::Rejected(Rejection::Unknown) => ClientOutcome::Unknown,
                     _ => ClientOutcome::Never,
                 });
             }
@@ -522,7 +522,7 @@ fn outcome_of(record_index: &ClientReply) -> ClientOutcome {
 fn given_up(attempt_error: AttemptError<ClientOutcome>) -> SubmitError<ClientOutcome> {
     match attempt_error {
         AttemptError::Unknown => SubmitError::Unknown,
-        AttemptError::NotDone | AttemptError::KeyStale => SubmitError::NotDone,
+        AttemptError::NotDone | AttemptError::StaleKey => SubmitError::NotDone,
         AttemptError::Failed(outcome) | AttemptError::Final(outcome) => SubmitError::Failed(outcome),
     }
 }

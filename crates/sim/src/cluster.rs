@@ -231,7 +231,8 @@ impl Cluster {
             node.starts += 1;
             let (world, drive) = (Arc::clone(&self.world), Arc::clone(&node.drive));
             let clock_rate = self.setup.clock_rate(id);
-            let process = SimProcess::new(id, node.starts, world, drive, self.setup.give_way, clock_rate);
+            let process =
+                SimProcess::new(id, node.starts, world, drive, self.setup.yield_probability, clock_rate);
             node.process = Some(Arc::clone(&process));
             process
         };
@@ -583,7 +584,7 @@ impl samyama_replica::writer::ProposalLog for SimLog {
 
     fn may_lead(&self) -> bool {
         let own = self.member.status().id;
-        self.member.leader_now().is_none_or(|leader| leader == own)
+        self.member.current_leader().is_none_or(|leader| leader == own)
     }
 
     fn shortage(&self) -> Option<Arc<str>> {

@@ -12,7 +12,7 @@ use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::engine::Statement;
 use samyama_replica::keys::{ForwardKey, TransactionKeys};
 use samyama_replica::state::ReplicaState;
-use samyama_replica::submit::key_allocator::{ForwardNote, KeyAllocator};
+use samyama_replica::submit::key_allocator::{ForwardMetadata, KeyAllocator};
 use samyama_replica::submit::{self, AttemptError, Leader, Resolution, Submission};
 
 use crate::cluster::{Cluster, NoResponse, Running};
@@ -35,9 +35,9 @@ pub struct Write {
 }
 
 impl Write {
-    fn statement(&self, note: Option<ForwardNote>) -> Arc<Statement> {
+    fn statement(&self, note: Option<ForwardMetadata>) -> Arc<Statement> {
         let keys = TransactionKeys { forward: note.map(|note| note.key), client: self.client_key.clone() };
-        let takes_key = note.is_some_and(|note| note.is_again) || keys.client.is_some();
+        let takes_key = note.is_some_and(|note| note.is_retry) || keys.client.is_some();
         keyed_statement(&self.plan, &self.parameters, keys, takes_key).0
     }
 }
@@ -62,7 +62,7 @@ pub async fn write_anywhere(cluster: Arc<Cluster>, running: Running, write: Writ
             Some(Defect::UnknownIsNotDone) if attempt_error == AttemptError::Unknown => AttemptError::NotDone,
             _ => attempt_error,
         };
-        submit::again(&member, &mut submission, asked, attempt_error).await?;
+        submit::prepare_retry(&member, &mut submission, asked, attempt_error).await?;
         if member.cluster.setup.defect == Some(Defect::AnotherKeyEachTime) {
             submission = Submission::once(None);
         }
@@ -96,13 +96,13 @@ impl ForwardMember {
         match self.leader() {
             None => Err(AttemptError::NotDone),
             Some(node) if node == self.own() => {
-                let note = submission.earlier_note();
+                let note = submission.retry_metadata();
                 let done = write_here(self.running.clone(), write.statement(note)).await;
                 done.map_err(|attempt_error| local_outcome(attempt_error, note.is_some()))
             }
             Some(node) => {
-                let note = submission.note(self.keys());
-                let what = if note.is_again { "forwarded writes sent again" } else { "forwarded writes" };
+                let note = submission.forward_metadata(self.keys());
+                let what = if note.is_retry { "forwarded writes sent again" } else { "forwarded writes" };
                 self.cluster.world.count(what);
                 let statement = write.statement(Some(note));
                 self.ask(node, move |there| write_here(there, statement)).await
@@ -145,7 +145,7 @@ impl Leader for ForwardMember {
     }
 
     fn leader(&self) -> Option<MemberId> {
-        self.running.member.leader_now()
+        self.running.member.current_leader()
     }
 
     async fn leader_change(&self) {
@@ -156,10 +156,10 @@ impl Leader for ForwardMember {
         self.cluster.world.count("keys resolved");
         let resolved = match self.leader() {
             None => None,
-            Some(node) if node == self.own() => submit::resolve_here(&self.running.writer, key).await,
+            Some(node) if node == self.own() => submit::resolve_locally(&self.running.writer, key).await,
             Some(node) => {
                 let resolving =
-                    move |there: Running| async move { submit::resolve_here(&there.writer, key).await };
+                    move |there: Running| async move { submit::resolve_locally(&there.writer, key).await };
                 self.cluster.ask(self.own(), node, resolving).await.ok().flatten()
             }
         };
@@ -203,7 +203,7 @@ impl Leader for Payment {
 }
 
 impl submit::Transaction for Payment {
-    async fn commit(&mut self, note: ForwardNote) -> Result<LogIndex, AttemptError<ClientOutcome>> {
+    async fn commit(&mut self, note: ForwardMetadata) -> Result<LogIndex, AttemptError<ClientOutcome>> {
         let (steps, rolls_back) = (self.steps.clone(), self.rolls_back);
         let done = match self.leader() {
             None => Err(AttemptError::NotDone),
@@ -219,7 +219,7 @@ impl submit::Transaction for Payment {
     }
 
     /// Does nothing but wait, because the statements run again together with the next COMMIT.
-    async fn run_again(&mut self) -> Result<(), AttemptError<ClientOutcome>> {
+    async fn replay(&mut self) -> Result<(), AttemptError<ClientOutcome>> {
         self.leader_change().await;
         Ok(())
     }

@@ -33,7 +33,7 @@ pub type Attempt = Result<Done, AttemptError<ClientOutcome>>;
 pub type ClientReply = Result<Done, SubmitError<ClientOutcome>>;
 
 fn check_leads(running: &Running) -> Result<(), AttemptError<ClientOutcome>> {
-    if running.member.leader_now() == Some(running.process.node) {
+    if running.member.current_leader() == Some(running.process.node) {
         Ok(())
     } else {
         Err(AttemptError::NotDone)
@@ -45,17 +45,17 @@ pub async fn write_here(running: Running, statement: Arc<Statement>) -> Attempt 
     check_leads(&running)?;
     match run_job(&running, JobKind::Write { statement }).await? {
         Completion::Duplicate(applied) => repeated(&running, &applied),
-        Completion::Executed(answer) => {
-            let mut index = answer.index;
-            if !answer.proven {
+        Completion::Executed(stored_results) => {
+            let mut index = stored_results.index;
+            if !stored_results.proven {
                 // Nothing was written. The result or the error is valid if this node still leads.
                 match running.gate.read_index(READ_TIMEOUT).await {
-                    Ok(point) if running.replica.is_led_by(answer.leader) => index = point,
+                    Ok(point) if running.replica.is_led_by(stored_results.leader) => index = point,
                     Ok(_) => return Err(AttemptError::NotDone),
                     Err(_) => return Err(AttemptError::Failed(ClientOutcome::Never)),
                 }
             }
-            match answer.outcome {
+            match stored_results.outcome {
                 Ok(result) => Ok(Done { rows: result.rows.iter().flat_map(Batch::to_rows).collect(), index }),
                 Err(_) => Err(AttemptError::Failed(ClientOutcome::Never)),
             }
@@ -67,7 +67,7 @@ async fn run_job(running: &Running, job: JobKind) -> Result<Completion, AttemptE
     interpret(running.writer.run(job).await).map_err(|error| match error {
         AttemptError::NotDone => AttemptError::NotDone,
         AttemptError::Unknown => AttemptError::Unknown,
-        AttemptError::KeyStale => AttemptError::KeyStale,
+        AttemptError::StaleKey => AttemptError::StaleKey,
         AttemptError::Failed(_) | AttemptError::Final(_) => AttemptError::Failed(ClientOutcome::Never),
     })
 }
@@ -79,8 +79,8 @@ fn repeated(running: &Running, applied: &AppliedTransaction) -> Attempt {
         return Err(AttemptError::Failed(ClientOutcome::Never));
     }
     world.count("stored results replayed");
-    let Some(answered) =
-        samyama_replica::answer::read(&applied.answers).and_then(|mut answers| answers.pop())
+    let Some(answered) = samyama_replica::stored_results::read(&applied.stored_results)
+        .and_then(|mut stored_results| stored_results.pop())
     else {
         world.find("could not decode the result stored under a key");
         return Err(AttemptError::Failed(ClientOutcome::Never));
@@ -102,8 +102,8 @@ pub async fn pay_here(
     let mut held = HeldTransaction::new(None, running.writer.clone());
     for (number, statement) in steps.into_iter().enumerate() {
         match run_job(&running, JobKind::Step { statement, transaction: held.take() }).await {
-            Ok(Completion::Executed(answer)) if answer.outcome.is_ok() => {
-                held = HeldTransaction::new(answer.transaction, running.writer.clone());
+            Ok(Completion::Executed(stored_results)) if stored_results.outcome.is_ok() => {
+                held = HeldTransaction::new(stored_results.transaction, running.writer.clone());
             }
             Err(AttemptError::NotDone) if number == 0 => return Err(AttemptError::NotDone),
             _ => return Err(AttemptError::Failed(ClientOutcome::Never)),
@@ -119,7 +119,7 @@ pub async fn pay_here(
         return Err(AttemptError::Failed(ClientOutcome::Never));
     }
     match run_job(&running, JobKind::Commit { transaction, forward }).await? {
-        Completion::Executed(answer) => Ok(Done { rows: Vec::new(), index: answer.index }),
+        Completion::Executed(stored_results) => Ok(Done { rows: Vec::new(), index: stored_results.index }),
         Completion::Duplicate(applied) => repeated(&running, &applied),
     }
 }

@@ -70,7 +70,7 @@ pub struct Setup {
     /// Whether the requests of one connection are handled in order.
     pub is_ordered: bool,
     /// The probability that a task which could run lets the others run first.
-    pub give_way: f64,
+    pub yield_probability: f64,
     /// The probability that a statement takes too long for the writer.
     pub overruns: f64,
     /// Whether the leader also applies its own entries, and compares the result with the view that the writer
@@ -135,7 +135,7 @@ impl Setup {
                 duplication,
             },
             is_ordered: world.chance(0.5),
-            give_way: [0.0, 0.0, 0.05, 0.3][world.between(0, 3) as usize],
+            yield_probability: [0.0, 0.0, 0.05, 0.3][world.between(0, 3) as usize],
             overruns: [0.0, 0.02, 0.2][world.between(0, 2) as usize],
             verifies: world.chance(0.5),
             bounds: Bounds {
@@ -193,7 +193,7 @@ impl Setup {
             name_order: NameOrder::Journal,
             link_quality: LinkQuality { delay: Duration::from_micros(300), loss: 0.0, duplication: 0.0 },
             is_ordered: true,
-            give_way: 0.0,
+            yield_probability: 0.0,
             overruns: 0.0,
             verifies: true,
             bounds: Bounds {

@@ -69,7 +69,7 @@ fn member(running: &Running, group: GroupId) -> Member<Simulated> {
 async fn leader(cluster: &Cluster, group: GroupId) -> MemberId {
     let leads = |(id, running): &(MemberId, Running)| {
         let member = member(running, group);
-        member.leader_now() == Some(*id) && member.writer_ready().borrow().is_some()
+        member.current_leader() == Some(*id) && member.writer_ready().borrow().is_some()
     };
     let find = || cluster.all_running().into_iter().find(leads).map(|(id, _)| id);
     assert!(until(TIMEOUT, || find().is_some()).await, "group {group} has no leader");
@@ -108,7 +108,7 @@ async fn write_everywhere(cluster: &Cluster, group: GroupId) {
 
 async fn move_leader(cluster: &Cluster, group: GroupId, to: MemberId) {
     let hand_over = move |member: Member<Simulated>| async move {
-        match member.leader_now() == Some(to) {
+        match member.current_leader() == Some(to) {
             true => Ok(to),
             false => member.transfer_leadership(Some(to), Duration::from_secs(1)).await,
         }

@@ -22,14 +22,14 @@ pub struct Files {
     /// The private key of the node's certificate.
     pub key: PathBuf,
     /// The CAs that sign the certificates of the cluster's nodes. None if peer TLS is disabled.
-    pub authorities: Option<PathBuf>,
+    pub ca_file: Option<PathBuf>,
 }
 
 type Stamps = [Option<Stamp>; 3];
 
 impl Files {
     fn stamps(&self) -> Stamps {
-        [stamp(&self.certificate), stamp(&self.key), self.authorities.as_deref().and_then(stamp)]
+        [stamp(&self.certificate), stamp(&self.key), self.ca_file.as_deref().and_then(stamp)]
     }
 
     fn load(&self) -> Result<Loaded, TlsError> {
@@ -51,8 +51,8 @@ impl Files {
             }
             other => wrong(format!("cannot be used with the private key in {}: {other}", self.key.display())),
         })?;
-        let authorities = self.authorities.as_deref();
-        let nodes = authorities.map(|file| node_configurations(file, &chain, &key)).transpose()?;
+        let ca_file = self.ca_file.as_deref();
+        let nodes = ca_file.map(|file| node_configurations(file, &chain, &key)).transpose()?;
         Ok(Loaded { configuration: Arc::new(configuration), nodes, expires_at_s })
     }
 }
@@ -102,7 +102,7 @@ impl Certificates {
     }
 
     /// Returns the configurations for new connections between nodes. None if there are no CAs.
-    pub fn between_nodes(&self) -> Option<NodeConfigurations> {
+    pub fn peer_tls(&self) -> Option<NodeConfigurations> {
         self.loaded.load().nodes.clone()
     }
 

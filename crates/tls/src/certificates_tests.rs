@@ -14,14 +14,13 @@ const DAY_S: i64 = 24 * 60 * 60;
 /// A directory with the files of a node and of the CA that has signed its certificate.
 struct Fixture {
     directory: TempDir,
-    authority: Issued,
+    ca: Issued,
 }
 
 impl Fixture {
     fn new() -> Self {
-        let fixture =
-            Self { directory: TempDir::new().unwrap(), authority: make_authority("test", 365).unwrap() };
-        fixture.write("authority.pem", &fixture.authority.certificate);
+        let fixture = Self { directory: TempDir::new().unwrap(), ca: make_authority("test", 365).unwrap() };
+        fixture.write("authority.pem", &fixture.ca.certificate);
         fixture.renew(90);
         fixture
     }
@@ -39,8 +38,7 @@ impl Fixture {
     }
 
     fn issue(&self, days: u32) -> Issued {
-        make_certificate(&self.authority, "node", &["db.example.org".into(), "10.0.0.1".into()], days)
-            .unwrap()
+        make_certificate(&self.ca, "node", &["db.example.org".into(), "10.0.0.1".into()], days).unwrap()
     }
 
     fn renew(&self, days: u32) {
@@ -53,10 +51,10 @@ impl Fixture {
         self.load_with(None)
     }
 
-    fn load_with(&self, authorities: Option<&str>) -> Result<Certificates, TlsError> {
-        let authorities = authorities.map(|name| self.path(name));
+    fn load_with(&self, ca_file: Option<&str>) -> Result<Certificates, TlsError> {
+        let ca_file = ca_file.map(|name| self.path(name));
         let (certificate, key) = (self.path("node.pem"), self.path("node.key"));
-        Certificates::load(Files { certificate, key, authorities })
+        Certificates::load(Files { certificate, key, ca_file })
     }
 
     /// Performs a handshake in memory, and returns the server's certificate.
@@ -92,7 +90,7 @@ fn about_days(certificates: &Certificates, days: i64) -> bool {
 fn clients_verify_the_ca_and_the_host_name() {
     let fixture = Fixture::new();
     let certificates = fixture.load().unwrap();
-    let ours = Trust::Authorities(fixture.path("authority.pem"));
+    let ours = Trust::CaFile(fixture.path("authority.pem"));
     for host in ["db.example.org", "10.0.0.1"] {
         fixture.handshake(&certificates, &ours, host).unwrap();
     }
@@ -101,14 +99,14 @@ fn clients_verify_the_ca_and_the_host_name() {
     fixture.write("authority.pem", &make_authority("another", 1).unwrap().certificate);
     let unknown = fixture.handshake(&certificates, &ours, "db.example.org").unwrap_err();
     assert!(matches!(unknown, Error::InvalidCertificate(_)), "{unknown}");
-    fixture.handshake(&certificates, &Trust::Anybody, "other.example.org").unwrap();
+    fixture.handshake(&certificates, &Trust::AnyCertificate, "other.example.org").unwrap();
 }
 
 #[test]
 fn a_renewed_certificate_is_used_once_both_files_are_there() {
     let fixture = Fixture::new();
     let certificates = fixture.load().unwrap();
-    let handshake = || fixture.handshake(&certificates, &Trust::Anybody, "db.example.org").unwrap();
+    let handshake = || fixture.handshake(&certificates, &Trust::AnyCertificate, "db.example.org").unwrap();
     let first = handshake();
     assert!(about_days(&certificates, 90));
     assert!(certificates.look().is_none(), "nothing has changed");
@@ -154,7 +152,7 @@ fn errors_name_the_file_and_what_is_wrong() {
     mode(0o400);
     fixture.load().unwrap();
     let key = fs::read_to_string(fixture.path("node.key")).unwrap();
-    fixture.write("node.key", &fixture.authority.certificate);
+    fixture.write("node.key", &fixture.ca.certificate);
     assert!(error(&fixture).contains("node.key: contains no readable private key"));
     fixture.write("node.key", &key);
     fixture.write("node.pem", &key);
@@ -167,9 +165,9 @@ fn errors_name_the_file_and_what_is_wrong() {
 fn nodes_use_only_certificates_that_the_others_accept() {
     let fixture = Fixture::new();
     let load = || fixture.load_with(Some("authority.pem"));
-    assert!(fixture.load().unwrap().between_nodes().is_none());
+    assert!(fixture.load().unwrap().peer_tls().is_none());
     let certificates = load().unwrap();
-    let present = || certificates.between_nodes().unwrap().0;
+    let present = || certificates.peer_tls().unwrap().0;
     let before = present();
     assert!(certificates.look().is_none());
 
@@ -180,7 +178,7 @@ fn nodes_use_only_certificates_that_the_others_accept() {
     assert!(certificates.look().expect("the files have settled").is_err());
     assert!(Arc::ptr_eq(&present(), &before), "the old files stay in use");
 
-    fixture.write("authority.pem", &fixture.authority.certificate);
+    fixture.write("authority.pem", &fixture.ca.certificate);
     assert!(certificates.look().is_none());
     certificates.look().expect("the files have settled").unwrap();
     assert!(!Arc::ptr_eq(&present(), &before));
@@ -199,7 +197,7 @@ fn a_certificate_expires_with_its_ca() {
 #[test]
 fn a_missing_file_is_named() {
     let (certificate, key) = ("nowhere.pem".into(), Path::new("nowhere.key").into());
-    let files = Files { certificate, key, authorities: None };
+    let files = Files { certificate, key, ca_file: None };
     let error = Certificates::load(files).err().expect("there is nothing").to_string();
     assert!(error.starts_with("nowhere.pem: cannot be read"), "{error}");
 }

@@ -13,7 +13,7 @@ use rustls::{
 use rustls_platform_verifier::BuilderVerifierExt;
 
 use crate::cryptography;
-use crate::files::{TlsError, read_authorities};
+use crate::files::{TlsError, read_ca_file};
 
 /// The servers that a client trusts.
 #[derive(Clone, Debug)]
@@ -21,9 +21,9 @@ pub enum Trust {
     /// Those whose certificate is signed by a CA that the system trusts.
     System,
     /// Those whose certificate is signed by a CA in this PEM file.
-    Authorities(PathBuf),
+    CaFile(PathBuf),
     /// Every server. The connection is encrypted, but the server is not authenticated.
-    Anybody,
+    AnyCertificate,
 }
 
 /// Returns the configuration of a client.
@@ -38,8 +38,8 @@ pub fn client_configuration(trust: &Trust) -> Result<ClientConfig, TlsError> {
         .map_err(|error| TlsError::new(&system, error))?;
     let builder = match trust {
         Trust::System => builder.with_platform_verifier().map_err(|error| TlsError::new(&system, error))?,
-        Trust::Authorities(file) => builder.with_root_certificates(read_authorities(file)?),
-        Trust::Anybody => {
+        Trust::CaFile(file) => builder.with_root_certificates(read_ca_file(file)?),
+        Trust::AnyCertificate => {
             builder.dangerous().with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate(provider)))
         }
     };

@@ -97,10 +97,10 @@ pub(crate) fn stamp(path: &Path) -> Option<Stamp> {
 }
 
 /// Reads the CAs in a PEM file.
-pub(crate) fn read_authorities(path: &Path) -> Result<RootCertStore, TlsError> {
-    let mut authorities = RootCertStore::empty();
+pub(crate) fn read_ca_file(path: &Path) -> Result<RootCertStore, TlsError> {
+    let mut roots = RootCertStore::empty();
     for certificate in read_certificates(path)? {
-        authorities.add(certificate).map_err(|error| TlsError::new(path, error))?;
+        roots.add(certificate).map_err(|error| TlsError::new(path, error))?;
     }
-    Ok(authorities)
+    Ok(roots)
 }

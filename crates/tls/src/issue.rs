@@ -28,7 +28,7 @@ pub enum IssueError {
     #[error(transparent)]
     Parameters(#[from] rcgen::Error),
     #[error("the CA certificate {0}")]
-    Authority(String),
+    Ca(String),
 }
 
 /// Creates a CA with this name, which can sign the certificates of nodes.
@@ -45,18 +45,13 @@ pub fn make_authority(name: &str, days: u32) -> Result<Issued, IssueError> {
 
 /// Issues a certificate for a node that is reached at these hosts, which are names or IP addresses. It
 /// expires with its CA at the latest.
-pub fn make_certificate(
-    authority: &Issued,
-    name: &str,
-    hosts: &[String],
-    days: u32,
-) -> Result<Issued, IssueError> {
-    let ca_error = CertificateDer::from_pem_slice(authority.certificate.as_bytes())
-        .map_err(|error| IssueError::Authority(format!("is not valid PEM: {error}")))?;
-    let ca_expiry = expiry(&ca_error).map_err(IssueError::Authority)?;
+pub fn make_certificate(ca: &Issued, name: &str, hosts: &[String], days: u32) -> Result<Issued, IssueError> {
+    let ca_certificate = CertificateDer::from_pem_slice(ca.certificate.as_bytes())
+        .map_err(|error| IssueError::Ca(format!("is not valid PEM: {error}")))?;
+    let ca_expiry = expiry(&ca_certificate).map_err(IssueError::Ca)?;
     let ca_expiry = Duration::from_secs(ca_expiry.try_into().unwrap_or_default());
     if ca_expiry <= now() {
-        return Err(IssueError::Authority("has expired: create a new CA".into()));
+        return Err(IssueError::Ca("has expired: create a new CA".into()));
     }
     let parameters = CertificateParams::new(hosts)?;
     let mut parameters = valid_for(parameters, ca_expiry.min(now() + DAY * days));
@@ -66,7 +61,7 @@ pub fn make_certificate(
     // Nodes are servers for their clients, and clients of each other.
     parameters.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    let issuer = Issuer::from_ca_cert_der(&ca_error, KeyPair::from_pem(&authority.key)?)?;
+    let issuer = Issuer::from_ca_cert_der(&ca_certificate, KeyPair::from_pem(&ca.key)?)?;
     let key = new_key()?;
     let certificate = parameters.signed_by(&key, &issuer)?;
     Ok(Issued { certificate: certificate.pem(), key: key.serialize_pem() })

@@ -21,7 +21,7 @@ use rustls::{
 };
 
 use crate::cryptography;
-use crate::files::{TlsError, read_authorities};
+use crate::files::{TlsError, read_ca_file};
 
 /// Building a path takes exponential time in the number of intermediates, and anybody who reaches the port can send them.
 const INTERMEDIATES_MAX: usize = 4;
@@ -31,20 +31,17 @@ pub type NodeConfigurations = (Arc<ServerConfig>, Arc<ClientConfig>);
 
 /// Returns the configurations of a node with this certificate and key.
 pub(crate) fn node_configurations(
-    authorities: &Path,
+    ca_file: &Path,
     chain: &[CertificateDer<'static>],
     key: &PrivateKeyDer<'static>,
 ) -> Result<NodeConfigurations, TlsError> {
-    let wrong = |error: Error| TlsError::new(authorities, error);
+    let wrong = |error: Error| TlsError::new(ca_file, error);
     let cryptography = fast_provider();
-    let nodes = Arc::new(NodeTls {
-        authorities: read_authorities(authorities)?,
-        cryptography: Arc::clone(&cryptography),
-    });
+    let nodes = Arc::new(NodeTls { roots: read_ca_file(ca_file)?, cryptography: Arc::clone(&cryptography) });
     nodes.check_own(chain).map_err(|error| {
         let what =
             format!("does not accept this node's own certificate, so other nodes would not either: {error}");
-        TlsError::new(authorities, what)
+        TlsError::new(ca_file, what)
     })?;
     let mut accepting = ServerConfig::builder_with_provider(Arc::clone(&cryptography))
         .with_protocol_versions(&[&TLS13])
@@ -77,7 +74,7 @@ fn fast_provider() -> Arc<CryptoProvider> {
 /// Accepts the certificates of nodes, whichever side opens the connection.
 #[derive(Debug)]
 struct NodeTls {
-    authorities: RootCertStore,
+    roots: RootCertStore,
     cryptography: Arc<CryptoProvider>,
 }
 
@@ -95,7 +92,7 @@ impl NodeTls {
         }
         verify_server_cert_signed_by_trust_anchor(
             &ParsedCertificate::try_from(certificate)?,
-            &self.authorities,
+            &self.roots,
             intermediates,
             now,
             self.cryptography.signature_verification_algorithms.all,
@@ -202,7 +199,7 @@ mod tests {
 
     #[test]
     fn a_long_chain_is_rejected_before_it_is_parsed() {
-        let nodes = NodeTls { authorities: RootCertStore::empty(), cryptography: fast_provider() };
+        let nodes = NodeTls { roots: RootCertStore::empty(), cryptography: fast_provider() };
         let error = |length| nodes.check_own(&vec![CertificateDer::from(vec![0]); length]).unwrap_err();
         assert!(matches!(error(5), Error::InvalidCertificate(_)));
         assert!(error(6).to_string().contains("at most 4 intermediate"));

@@ -122,7 +122,7 @@ impl<'a> Share<'a> {
     pub(crate) fn release_growth(&self) -> usize {
         let bytes = self.growth_taken.take();
         self.growth_allowed.set(0);
-        self.memory.give_back(bytes);
+        self.memory.release(bytes);
         bytes
     }
 
@@ -135,7 +135,7 @@ impl Drop for Share<'_> {
     fn drop(&mut self) {
         let taken = self.taken.get() + self.growth_taken.get();
         if taken > 0 {
-            self.memory.give_back(taken);
+            self.memory.release(taken);
         }
     }
 }

@@ -219,7 +219,7 @@ impl Reservation {
 impl BuildReservation for Reservation {
     fn suspend(&mut self) {
         if std::mem::replace(&mut self.is_held, false) {
-            self.memory.give_back(self.bytes);
+            self.memory.release(self.bytes);
         }
     }
 
@@ -242,7 +242,7 @@ pub trait SharedMemory: Send + Sync {
     fn take(&self, bytes: usize) -> bool;
     /// Takes `bytes` even if that exceeds the limit.
     fn overdraw(&self, bytes: usize);
-    fn give_back(&self, bytes: usize);
+    fn release(&self, bytes: usize);
     /// # Errors
     /// The graph may not grow by that much.
     fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError>;

@@ -247,7 +247,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                 outcomes.len(),
                 responders.len()
             );
-            self.traces.note_applied(last);
+            self.traces.record_applied(last);
             self.applied.send_replace(last);
             for (outcome, responder) in outcomes.into_iter().zip(responders) {
                 if let Some(responder) = responder {

@@ -120,7 +120,7 @@ impl<T: Runtime> Server<T> {
             Request::PreVote { vote, last, transfer } => self.handle_vote(vote, last, transfer, true).await,
             Request::Transfer { from, to, last } => self.handle_transfer(from, to, last).await,
             Request::SnapshotChunk(chunk) => self.receive(chunk).await.map_err(|error| error.to_string()),
-            Request::Space => Ok(Response::Space { has_room: self.log.shortage().is_none() }),
+            Request::Space => Ok(Response::Space { has_space: self.log.shortage().is_none() }),
             // `Member::peer_handler` has handled it, because only the task for membership changes may do this.
             Request::Moved { .. } => Err("address changes are not handled here".into()),
             // `Member::peer_handler` has handled these, because they need node-wide state.

@@ -38,7 +38,7 @@ impl<T: Runtime> Member<T> {
     /// date, this node takes over. A false positive costs only an election.
     pub async fn peer_is_gone(&self, peer: MemberId) {
         let inner = &self.inner;
-        if self.leader_now() != Some(peer) || !inner.leases.promises.wait_for_silence::<T>().await {
+        if self.current_leader() != Some(peer) || !inner.leases.promises.wait_for_silence::<T>().await {
             return;
         }
         let Some(flushed) = inner.raft.watch_log_progress().get() else { return };
@@ -65,7 +65,7 @@ impl<T: Runtime> Member<T> {
             Some(Response::Vote { last, .. }) => (*last, *voter) > own,
             _ => false,
         });
-        if is_behind || self.leader_now() != Some(peer) {
+        if is_behind || self.current_leader() != Some(peer) {
             return;
         }
         tracing::info!("the leader process on node {peer} exited: starting an election");
@@ -92,14 +92,16 @@ impl<T: Runtime> MemberState<T> {
     }
 }
 
-/// Checks several times, for up to 40 milliseconds, whether the process of a peer has ended. `is_refused`
+/// Checks several times, for up to 40 milliseconds, whether the process of a peer has ended. `is_connection_refused`
 /// indicates whether the peer's address refuses connections.
-pub(crate) async fn is_gone<T: Runtime, F: Future<Output = bool>>(is_refused: impl Fn() -> F) -> bool {
+pub(crate) async fn is_gone<T: Runtime, F: Future<Output = bool>>(
+    is_connection_refused: impl Fn() -> F,
+) -> bool {
     // The kernel closes the sockets of a process sequentially, so the address may still accept connections at
     // first.
     for pause_ms in [0, 2, 5, 10, 20] {
         T::Rt::sleep(Duration::from_millis(pause_ms)).await;
-        if is_refused().await {
+        if is_connection_refused().await {
             return true;
         }
     }

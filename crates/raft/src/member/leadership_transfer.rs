@@ -101,7 +101,7 @@ impl<T: Runtime> MemberState<T> {
         let ttl = Duration::from_millis(self.config.election_timeout_ms_max);
         for member in status.members.iter().filter(|member| member.voter && member.lag_entries == Some(0)) {
             let asked = self.call(member.id, Channel::Heartbeat, &Request::Space, ttl).await;
-            if !matches!(asked.map(Response::decode), Ok(Ok(Response::Space { has_room: true }))) {
+            if !matches!(asked.map(Response::decode), Ok(Ok(Response::Space { has_space: true }))) {
                 continue;
             }
             match self.start_transfer(member.id).await {

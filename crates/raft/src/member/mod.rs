@@ -399,7 +399,7 @@ impl<T: Runtime> Member<T> {
     }
 
     /// Returns the current value of [`Member::leader`].
-    pub fn leader_now(&self) -> Option<MemberId> {
+    pub fn current_leader(&self) -> Option<MemberId> {
         *self.inner.watched.leader.borrow()
     }
 
@@ -407,8 +407,8 @@ impl<T: Runtime> Member<T> {
     /// only voter, and has applied everything that was in its log when it became leader: every acknowledged
     /// write is then applied here. No other node can become leader unnoticed: it would first have to be added
     /// through this node's own log, and would then need an election timeout.
-    pub fn decides_alone(&self) -> bool {
-        self.inner.watched.decides_alone.load(Ordering::Acquire)
+    pub fn can_read_locally(&self) -> bool {
+        self.inner.watched.can_read_locally.load(Ordering::Acquire)
     }
 
     /// Returns a read index for linearizable reads if this node leads and has a lease, which means that no other node can
@@ -534,7 +534,7 @@ impl<T: Runtime> Member<T> {
         }
         self.inner.server.snapshots.iter().for_each(SnapshotStore::close);
         // A handle may outlive the member, and must not claim that it has every write.
-        self.inner.watched.decides_alone.store(false, Ordering::Release);
+        self.inner.watched.can_read_locally.store(false, Ordering::Release);
         self.inner.machine.close::<T>().await;
         close_log::<T>(&self.inner.log).await;
     }

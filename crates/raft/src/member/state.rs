@@ -183,7 +183,7 @@ pub(crate) struct Watched {
     pub(crate) is_stopping: AtomicBool,
     /// True if this node is the only voter and its writer is ready. This is separate from `writer_ready`
     /// because every read checks it, and reading a watched value takes its lock.
-    pub(crate) decides_alone: AtomicBool,
+    pub(crate) can_read_locally: AtomicBool,
     pub(crate) elections_started: AtomicU64,
     pub(crate) elections_won: AtomicU64,
     pub(crate) heartbeat_timeouts: AtomicU64,
@@ -208,7 +208,7 @@ impl Default for Watched {
             fatal: watch::Sender::new(None),
             panicked: Arc::default(),
             is_stopping: AtomicBool::new(false),
-            decides_alone: AtomicBool::new(false),
+            can_read_locally: AtomicBool::new(false),
             elections_started: AtomicU64::new(0),
             elections_won: AtomicU64::new(0),
             heartbeat_timeouts: AtomicU64::new(0),

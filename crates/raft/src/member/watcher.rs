@@ -100,7 +100,7 @@ fn publish<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<M
     inner.watched.leader.send_if_modified(|before| std::mem::replace(before, leader) != leader);
     let ready = writer_epoch(inner, current);
     if !is_sole_voter || ready.is_none() {
-        inner.watched.decides_alone.store(false, Ordering::Release);
+        inner.watched.can_read_locally.store(false, Ordering::Release);
     }
     inner.watched.writer_ready.send_if_modified(|before| match (*before, ready) {
         // The value stays the same while the leadership lasts. Its index is the one at which the writer became
@@ -113,7 +113,7 @@ fn publish<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<M
         }
     });
     let opened = *inner.watched.writer_ready.borrow();
-    inner.watched.decides_alone.store(
+    inner.watched.can_read_locally.store(
         is_sole_voter && opened.is_some() && !inner.watched.is_stopping.load(Ordering::Acquire),
         Ordering::Release,
     );

@@ -148,7 +148,7 @@ pub enum Response {
         index: u64,
     } = 11,
     Space {
-        has_room: bool,
+        has_space: bool,
     } = 12,
     AddressRecorded = 13,
     /// The version of the list that is known now, or 0. The member of a group that is `busy` cannot be idle yet.

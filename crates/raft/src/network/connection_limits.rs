@@ -1,7 +1,7 @@
 //! Limits the connections on the peer port, so that an attacker cannot exhaust file descriptors or lock
 //! members out.
 //!
-//! An unauthenticated connection holds one of [`UNPROVEN_MAX`] slots. If none is free, the oldest connection
+//! An unauthenticated connection holds one of [`UNAUTHENTICATED_MAX`] slots. If none is free, the oldest connection
 //! is closed: a member authenticates within milliseconds, so the oldest is likely an idle attacker. An
 //! authenticated node has one connection per [`Channel`]. A new one replaces the old one, which must be left
 //! over from a network failure or a previous process.
@@ -19,10 +19,10 @@ use super::rejections::Rejections;
 use crate::MemberId;
 
 /// Maximum number of unauthenticated connections: half of the common open file limit of 1,024.
-const UNPROVEN_MAX: usize = 512;
+const UNAUTHENTICATED_MAX: usize = 512;
 /// The same for one address. A follower opens a connection for each client whose writes it forwards, so many
 /// of them can arrive together.
-const UNPROVEN_PER_ADDRESS_MAX: usize = 256;
+const UNAUTHENTICATED_PER_ADDRESS_MAX: usize = 256;
 /// Maximum number of connections from authenticated nodes that are not members yet.
 const NON_MEMBERS_MAX: usize = 32;
 /// The delay added for each recent rejection from the same address.
@@ -36,7 +36,12 @@ pub(crate) struct ConnectionSlots(Mutex<SlotTable>);
 impl Default for ConnectionSlots {
     fn default() -> Self {
         let rejections = Rejections::new(WAIT_PER_REJECTION, WAIT_MAX);
-        Self(Mutex::new(SlotTable { next: 0, unproven: VecDeque::new(), proven: HashMap::new(), rejections }))
+        Self(Mutex::new(SlotTable {
+            next: 0,
+            unauthenticated: VecDeque::new(),
+            proven: HashMap::new(),
+            rejections,
+        }))
     }
 }
 
@@ -44,7 +49,7 @@ struct SlotTable {
     /// The number of the next connection.
     next: u64,
     /// Oldest first.
-    unproven: VecDeque<Unproven>,
+    unauthenticated: VecDeque<Unauthenticated>,
     proven: HashMap<(MemberId, Channel), Proven>,
     rejections: Rejections,
 }
@@ -52,7 +57,7 @@ struct SlotTable {
 /// The connection is closed when its `closer` is dropped.
 type Closer = oneshot::Sender<()>;
 
-struct Unproven {
+struct Unauthenticated {
     number: u64,
     address: IpAddr,
     closer: Closer,
@@ -85,15 +90,15 @@ impl ConnectionSlots {
         let mut state = self.0.lock();
         let number = state.next;
         state.next += 1;
-        let waiting = &mut state.unproven;
+        let waiting = &mut state.unauthenticated;
         let of_address = waiting.iter().filter(|other| other.address == address).count();
-        if of_address >= UNPROVEN_PER_ADDRESS_MAX {
+        if of_address >= UNAUTHENTICATED_PER_ADDRESS_MAX {
             let longest = waiting.iter().position(|other| other.address == address);
             drop(longest.and_then(|longest| waiting.remove(longest)));
-        } else if waiting.len() >= UNPROVEN_MAX {
+        } else if waiting.len() >= UNAUTHENTICATED_MAX {
             drop(waiting.pop_front());
         }
-        waiting.push_back(Unproven { number, address, closer });
+        waiting.push_back(Unauthenticated { number, address, closer });
         let wait = state.rejections.wait(address, Instant::now());
         ConnectionSlot {
             places: Arc::clone(self),
@@ -111,8 +116,8 @@ impl ConnectionSlot {
     /// Moves the connection to an authenticated slot. Returns false if none is available.
     pub(crate) fn promote(&mut self, peer: MemberId, channel: Channel, is_member: bool) -> bool {
         let mut state = self.places.0.lock();
-        let found = state.unproven.iter().position(|other| other.number == self.number);
-        let Some(waiting) = found.and_then(|found| state.unproven.remove(found)) else { return false };
+        let found = state.unauthenticated.iter().position(|other| other.number == self.number);
+        let Some(waiting) = found.and_then(|found| state.unauthenticated.remove(found)) else { return false };
         let non_members = state.proven.values().filter(|other| !other.is_member).count();
         if !is_member && non_members >= NON_MEMBERS_MAX {
             return false;
@@ -140,7 +145,7 @@ impl Drop for ConnectionSlot {
                 }
             }
             None => {
-                state.unproven.retain(|other| other.number != self.number);
+                state.unauthenticated.retain(|other| other.number != self.number);
                 if !self.is_proven {
                     state.rejections.record(self.address, Instant::now());
                 }
@@ -168,18 +173,18 @@ mod tests {
         let mut other = places.arrive(at(2));
         let mut attackers: Vec<_> = (0..5_000).map(|_| places.arrive(at(3))).collect();
         let open = attackers.iter_mut().filter_map(|place| (!is_closed(place)).then_some(())).count();
-        assert_eq!(open, UNPROVEN_PER_ADDRESS_MAX);
+        assert_eq!(open, UNAUTHENTICATED_PER_ADDRESS_MAX);
         assert!(!is_closed(&mut attackers[4_999]), "the newest stays");
         assert!(!is_closed(&mut other), "another address is not affected");
         // Unauthenticated connections from many addresses.
         let crowd: Vec<_> = (4..20).flat_map(|last| (0..100).map(move |_| at(last))).collect();
         let crowd: Vec<_> = crowd.into_iter().map(|address| places.arrive(address)).collect();
-        assert_eq!(places.0.lock().unproven.len(), UNPROVEN_MAX);
+        assert_eq!(places.0.lock().unauthenticated.len(), UNAUTHENTICATED_MAX);
         assert!(!is_closed(&mut member), "authenticated connections stay open");
         let mut late = places.arrive(at(1));
         assert!(late.promote(2, Channel::Append, true), "and a member still gets in");
         drop((attackers, crowd, other));
-        assert!(places.0.lock().unproven.is_empty());
+        assert!(places.0.lock().unauthenticated.is_empty());
     }
 
     #[test]

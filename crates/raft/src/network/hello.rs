@@ -131,7 +131,7 @@ impl Credentials {
                     "node {to} requires the cluster secret: copy its cluster.secret_file to this node"
                 )));
             }
-            _ if self.secrets.is_unproven_accepted() => open_key(),
+            _ if self.secrets.accepts_unauthenticated() => open_key(),
             _ => return Err(rejected(no_proof(to, "has no cluster.secret_file"))),
         };
         let binding = stream.binding()?;
@@ -229,7 +229,7 @@ impl Credentials {
         let caller: Nonce = opening.take_array()?;
         let has_secret = opening.take_u8()? != 0;
         let keys = self.secrets.current();
-        let is_proof_wanted = keys.own().is_some() && (has_secret || !self.secrets.is_unproven_accepted());
+        let is_proof_wanted = keys.own().is_some() && (has_secret || !self.secrets.accepts_unauthenticated());
         let called: Nonce = rand::random();
         let challenge = [&[CHALLENGE, u8::from(is_proof_wanted)], called.as_slice()].concat();
         write_flushed(stream, &challenge).await?;
@@ -259,7 +259,7 @@ impl Credentials {
         write_flushed(stream, &[response.as_slice(), &proof].concat()).await?;
         let (from, channel) = verdict.map_err(|outsider| rejected(outsider.why()))?;
         if !is_proof_wanted {
-            self.secrets.record_unproven(from);
+            self.secrets.record_unauthenticated(from);
         }
         Ok((from, channel))
     }

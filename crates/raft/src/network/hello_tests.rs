@@ -25,14 +25,14 @@ const CLUSTER: [u8; 16] = [7; 16];
 type Setup = (&'static [&'static str], bool);
 
 /// Returns the credentials of a member of the cluster {1, 2}.
-pub(super) fn node(id: MemberId, secrets: &[&str], unproven_allowed: bool) -> Credentials {
+pub(super) fn node(id: MemberId, secrets: &[&str], allow_unauthenticated: bool) -> Credentials {
     let identity = Identity { cluster: CLUSTER, node: id, incarnation: 100 + id, initial_member: true };
     let cluster_membership = ClusterMembership::new(identity, Arc::new(KnownPeers::load(None).unwrap()));
     let nodes = BTreeMap::from([1, 2].map(|id| (id, MemberRecord::default())));
     cluster_membership.record_committed(&Membership::new(vec![[1, 2].into()], nodes).unwrap());
     Credentials {
         cluster_membership: Arc::new(cluster_membership),
-        secrets: Secrets::of(secrets, unproven_allowed),
+        secrets: Secrets::of(secrets, allow_unauthenticated),
         tls: None,
     }
 }

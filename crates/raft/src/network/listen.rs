@@ -184,7 +184,7 @@ impl RequestHandler {
     fn open(self: &Arc<Self>) -> mpsc::Sender<Frame> {
         let (sender, mut requests) = mpsc::channel(GROUP_REQUESTS_MAX);
         let handler = Arc::clone(self);
-        // The answerer contains panics. Another one would end this task, and with it the connection.
+        // The handler contains panics. Another one would end this task, and with it the connection.
         tokio::spawn(async move {
             while let Some(frame) = requests.recv().await {
                 handler.respond(frame).await;

@@ -52,10 +52,10 @@ impl SecretKeys {
 pub(crate) struct Secrets {
     file: Option<PathBuf>,
     /// See [`NodeConfig::unproven_peers_allowed`].
-    unproven_allowed: bool,
+    allow_unauthenticated: bool,
     keys: Mutex<Arc<SecretKeys>>,
     /// Throttles warnings about unauthenticated peers.
-    unproven: LogThrottle,
+    unauthenticated: LogThrottle,
     /// Throttles warnings about an unreadable file.
     failures: LogThrottle,
 }
@@ -72,22 +72,22 @@ impl Secrets {
         };
         Ok(Secrets {
             file: config.secret_file.clone(),
-            unproven_allowed: config.unproven_peers_allowed,
+            allow_unauthenticated: config.unproven_peers_allowed,
             keys: Mutex::new(Arc::new(keys)),
-            unproven: LogThrottle::default(),
+            unauthenticated: LogThrottle::default(),
             failures: LogThrottle::default(),
         })
     }
 
     #[cfg(test)]
-    pub(crate) fn of(secrets: &[&str], unproven_allowed: bool) -> Arc<Secrets> {
+    pub(crate) fn of(secrets: &[&str], allow_unauthenticated: bool) -> Arc<Secrets> {
         let keys = secrets.iter().map(|secret| hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()));
         let keys = SecretKeys { keys: keys.collect(), content: Vec::new() };
         Arc::new(Secrets {
             file: (!secrets.is_empty()).then(PathBuf::new),
-            unproven_allowed,
+            allow_unauthenticated,
             keys: Mutex::new(Arc::new(keys)),
-            unproven: LogThrottle::default(),
+            unauthenticated: LogThrottle::default(),
             failures: LogThrottle::default(),
         })
     }
@@ -97,14 +97,14 @@ impl Secrets {
     }
 
     /// Returns whether this node accepts unauthenticated peers.
-    pub(crate) fn is_unproven_accepted(&self) -> bool {
-        self.file.is_none() || self.unproven_allowed
+    pub(crate) fn accepts_unauthenticated(&self) -> bool {
+        self.file.is_none() || self.allow_unauthenticated
     }
 
     /// Logs periodically that a node was accepted without a proof, although this node has a secret.
-    pub(crate) fn record_unproven(&self, peer: MemberId) {
+    pub(crate) fn record_unauthenticated(&self, peer: MemberId) {
         if self.file.is_some()
-            && let Some(suppressed) = self.unproven.due()
+            && let Some(suppressed) = self.unauthenticated.due()
         {
             tracing::warn!(
                 peer,

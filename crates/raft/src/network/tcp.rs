@@ -188,7 +188,7 @@ impl TcpTransport {
 
     /// Returns true if the peer's address refuses connections, which means that nothing is listening there.
     /// Returns false if that is not certain.
-    pub(crate) async fn is_refused(&self, peer: MemberId) -> bool {
+    pub(crate) async fn is_connection_refused(&self, peer: MemberId) -> bool {
         let addresses = self.peers.lock().get(&peer).map(|link| link.addresses.clone());
         let Some(Addresses(addresses)) = addresses else { return false };
         for address in addresses {

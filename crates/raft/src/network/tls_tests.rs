@@ -21,7 +21,7 @@ use crate::MemberId;
 use crate::config::tls::PeerTls;
 
 /// Returns a TLS configuration with a certificate from this CA, which trusts only that CA.
-fn tls(authority: &Issued, is_optional: bool) -> PeerTls {
+fn tls(ca: &Issued, is_optional: bool) -> PeerTls {
     let directory = TempDir::new().unwrap();
     let write = |name: &str, text: &str| {
         let path = directory.path().join(name);
@@ -29,13 +29,13 @@ fn tls(authority: &Issued, is_optional: bool) -> PeerTls {
         fs::set_permissions(&path, Permissions::from_mode(0o600)).unwrap();
         path
     };
-    let issued = make_certificate(authority, "a node", &["node.example.org".into()], 1).unwrap();
+    let issued = make_certificate(ca, "a node", &["node.example.org".into()], 1).unwrap();
     let certificates = Certificates::load(Files {
         certificate: write("certificate", &issued.certificate),
         key: write("key", &issued.key),
-        authorities: Some(write("authority", &authority.certificate)),
+        ca_file: Some(write("authority", &ca.certificate)),
     });
-    let configurations = watch::Sender::new(certificates.unwrap().between_nodes().unwrap());
+    let configurations = watch::Sender::new(certificates.unwrap().peer_tls().unwrap());
     PeerTls::new(is_optional, configurations.subscribe(), Handle::current())
 }
 
@@ -70,8 +70,8 @@ async fn call(caller: Option<PeerTls>, called: Option<PeerTls>) -> io::Result<(P
 
 #[tokio::test]
 async fn nodes_use_tls_if_both_can_and_never_leave_it_out_where_it_is_required() {
-    let authority = make_authority("the cluster", 1).unwrap();
-    let (off, optional, required) = (None, Some(tls(&authority, true)), Some(tls(&authority, false)));
+    let ca = make_authority("the cluster", 1).unwrap();
+    let (off, optional, required) = (None, Some(tls(&ca, true)), Some(tls(&ca, false)));
     for (caller, called, is_encrypted) in [
         (&off, &off, Some(false)),
         (&off, &optional, Some(false)),
@@ -96,7 +96,7 @@ async fn nodes_use_tls_if_both_can_and_never_leave_it_out_where_it_is_required()
 }
 
 #[tokio::test]
-async fn a_node_with_a_certificate_of_another_authority_is_rejected_from_both_sides() {
+async fn a_node_with_a_certificate_from_another_ca_is_rejected_from_both_sides() {
     let (ours, other) = (make_authority("ours", 1).unwrap(), make_authority("other", 1).unwrap());
     for (caller, called) in [(&ours, &other), (&other, &ours)] {
         let told = call(Some(tls(caller, false)), Some(tls(called, false))).await.unwrap_err();
@@ -110,8 +110,8 @@ async fn a_node_with_a_certificate_of_another_authority_is_rejected_from_both_si
 
 #[tokio::test]
 async fn large_messages_arrive_in_both_directions_at_once() {
-    let authority = make_authority("the cluster", 1).unwrap();
-    let (near, far) = call(Some(tls(&authority, false)), Some(tls(&authority, false))).await.unwrap();
+    let ca = make_authority("the cluster", 1).unwrap();
+    let (near, far) = call(Some(tls(&ca, false)), Some(tls(&ca, false))).await.unwrap();
     let exchange = |stream: PeerStream| async move {
         let (mut read, mut write) = stream::split(stream.move_here().unwrap());
         let sent = vec![7; 3 << 20];
@@ -128,24 +128,23 @@ async fn large_messages_arrive_in_both_directions_at_once() {
 /// An attacker with a valid certificate, but without the secret, relays traffic between two nodes.
 #[tokio::test]
 async fn a_certificate_is_not_enough_to_sit_between_two_nodes() {
-    let authority = make_authority("the cluster", 1).unwrap();
+    let ca = make_authority("the cluster", 1).unwrap();
     let (near, far) =
         (TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let (address, target) = (near.local_addr().unwrap().to_string(), far.local_addr().unwrap().to_string());
-    let stolen = tls(&authority, false);
+    let stolen = tls(&ca, false);
     let attacking = tokio::spawn(async move {
         let (stream, _) = near.accept().await.unwrap();
         let mut caller = stream::accept(stream, Some(&stolen)).await.unwrap();
         let mut called = stream::connect_with_tls(&target, &stolen).await.unwrap();
         copy_bidirectional(&mut caller, &mut called).await.map(|(message, _)| message)
     });
-    let called = member(2, Some(tls(&authority, false)));
+    let called = member(2, Some(tls(&ca, false)));
     let serving = tokio::spawn(async move {
         let (stream, _) = far.accept().await.unwrap();
         authenticate(stream, &called).await.map(drop).unwrap_err()
     });
-    let told =
-        member(1, Some(tls(&authority, false))).connect(&address, 2, Channel::Append).await.unwrap_err();
+    let told = member(1, Some(tls(&ca, false))).connect(&address, 2, Channel::Append).await.unwrap_err();
     assert!(told.to_string().contains("does not know this node's secret"), "{told}");
     assert!(serving.await.unwrap().to_string().contains("invalid proof of the cluster secret"));
     // Both hellos went through the attacker, who could read them.

@@ -106,7 +106,7 @@ impl<T: Runtime> ReplicaManager<T> {
 
     /// Prevents a divergent replica of the system group from leading, because the leader computes all writes.
     async fn step_down_if_different(&self) {
-        if self.system_differs.get().is_some() && self.system.leader_now() == Some(self.id()) {
+        if self.system_differs.get().is_some() && self.system.current_leader() == Some(self.id()) {
             // If this fails, the next round tries again.
             drop(self.system.transfer_leadership(None, RESPONSE_TIMEOUT).await);
         }

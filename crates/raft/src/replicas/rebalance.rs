@@ -83,7 +83,7 @@ fn due_steps<T: Runtime>(
     let lag: BTreeMap<_, _> = lag.collect();
     let due = |member: Member<T>| {
         let group = member.group();
-        let leads = member.leader_now() == Some(own) && !busy.lock().contains(&group);
+        let leads = member.current_leader() == Some(own) && !busy.lock().contains(&group);
         let wanted = wanted.groups.get(&group).filter(|candidate| leads && !candidate.is_stopped)?;
         let can_be_added = |id| {
             let is_open =
@@ -106,13 +106,13 @@ fn due_steps<T: Runtime>(
 }
 
 async fn take<T: Runtime>(member: &Member<T>, step: RebalanceStep) {
-    let is_refused = match step {
+    let is_rejected = match step {
         RebalanceStep::Change(change) => {
             matches!(member.change_members(change).await, Err(ChangeError::Rejected(_)))
         }
         RebalanceStep::HandOver(to) => member.transfer_leadership(Some(to), TRANSFER_TIMEOUT).await.is_err(),
     };
-    if is_refused {
+    if is_rejected {
         // The same step would be rejected again immediately.
         T::Rt::sleep(IDLE_INTERVAL).await;
     }

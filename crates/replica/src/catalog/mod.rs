@@ -103,13 +103,14 @@ pub struct Alias {
 
 impl SystemCatalog {
     /// Returns whether this node has applied the first transaction of the cluster.
-    pub fn is_initialised(&self) -> bool {
+    pub fn is_initialized(&self) -> bool {
         self.last_group > 0
     }
 
     /// Returns whether the placements were computed for exactly these members of the cluster.
     pub fn is_placed_on(&self, members: &[MemberStatus]) -> bool {
-        self.is_initialised() && self.members == members.iter().map(|one| (one.id, one.voter)).collect()
+        self.is_initialized()
+            && self.members == members.iter().map(|member| (member.id, member.voter)).collect()
     }
 
     /// Resolves an alias. Other names are returned unchanged.
@@ -133,9 +134,10 @@ impl SystemCatalog {
     /// the user cannot log in because it is suspended, or is unknown and has no role from a token.
     pub fn roles_of(&self, name: &str, token: Option<&ExternalUser>) -> Option<Vec<Arc<str>>> {
         let user = self.users.get(name);
-        let of_token =
+        let token_roles =
             token.iter().flat_map(|token| &token.roles).filter(|role| self.roles.contains_key(*role));
-        let mut roles: Vec<_> = user.iter().flat_map(|user| &user.roles).chain(of_token).cloned().collect();
+        let mut roles: Vec<_> =
+            user.iter().flat_map(|user| &user.roles).chain(token_roles).cloned().collect();
         if user.map_or(roles.is_empty(), |user| user.is_suspended) {
             return None;
         }
@@ -174,7 +176,7 @@ impl SystemCatalog {
     }
 
     /// Returns whether any active user is allowed all of these DBMS actions.
-    pub fn allows_anybody(&self, actions: &[Action]) -> bool {
+    pub fn allows_any_user(&self, actions: &[Action]) -> bool {
         let mut all = self.users.keys().filter_map(|name| self.rights(name, None, SYSTEM));
         all.any(|rights| actions.iter().all(|action| rights.allow(&(*action).into())))
     }

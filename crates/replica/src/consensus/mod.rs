@@ -41,18 +41,18 @@ impl Consensus {
     }
 
     /// Returns the currently known leader.
-    pub fn leader_now(&self) -> Option<MemberId> {
+    pub fn current_leader(&self) -> Option<MemberId> {
         match self {
-            Consensus::Raft(raft) => raft.leader_now(),
+            Consensus::Raft(raft) => raft.current_leader(),
             Consensus::InMemory(in_memory) => Some(in_memory.node),
         }
     }
 
     /// Returns whether every acknowledged write is necessarily applied here, so that reads need no
     /// coordination.
-    pub fn decides_alone(&self) -> bool {
+    pub fn can_read_locally(&self) -> bool {
         match self {
-            Consensus::Raft(raft) => raft.decides_alone(),
+            Consensus::Raft(raft) => raft.can_read_locally(),
             Consensus::InMemory(_) => true,
         }
     }
@@ -247,7 +247,7 @@ impl InMemoryLog {
         match applied {
             Ok(mut applied) => Ok((*index, applied.pop().unwrap_or(Applied::Fenced))),
             Err(id) => {
-                machine.go_back(id);
+                machine.revert_to_published(id);
                 Err(ProposeError::Panicked(id))
             }
         }

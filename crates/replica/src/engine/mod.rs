@@ -134,7 +134,7 @@ impl Statement {
     }
 
     /// Returns the read scope required to replay its rows under the same key.
-    pub(crate) fn answer_scope(&self) -> ReadScope {
+    pub(crate) fn replay_scope(&self) -> ReadScope {
         if self.waits.has_plans() { self.security.exact_scope() } else { self.security.read_scope() }
     }
 
@@ -460,6 +460,6 @@ pub fn require_loaded(graph: &Graph) -> Result<(), ExecError> {
     if !graph.is_outline() {
         return Ok(());
     }
-    let why = "This node is loading a snapshot of the database. Try again, or use another node.";
-    Err(ExecError::database_error(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, why))
+    let reason = "This node is loading a snapshot of the database. Try again, or use another node.";
+    Err(ExecError::database_error(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, reason))
 }

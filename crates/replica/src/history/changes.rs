@@ -311,7 +311,10 @@ impl NetChanges<'_> {
     fn keys(&self, kinds: impl IntoIterator<Item = EntityKind>, value: impl Fn(KeyId) -> Value) -> Keys {
         let constraints = kinds.into_iter().flat_map(|kind| self.graph.constraints_on(kind));
         let keys = constraints.filter(|constraint| constraint.kind == ConstraintKind::Key);
-        keys.map(|one| (one.entity, one.keys.iter().map(|key| (*key, value(*key))).collect())).collect()
+        keys.map(|constraint| {
+            (constraint.entity, constraint.keys.iter().map(|key| (*key, value(*key))).collect())
+        })
+        .collect()
     }
 }
 

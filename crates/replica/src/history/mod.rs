@@ -8,16 +8,16 @@
 //! - [`record`]: the record of one transaction.
 //! - [`segment`]: consecutive records in one buffer.
 //! - [`changes`]: the net change of each node and relationship, for the change feed.
-//! - [`past`]: reconstructs earlier graphs.
+//! - [`time_travel`]: reconstructs earlier graphs.
 //! - [`run`]: the archive format and its replay during a restore.
 
 pub mod changes;
-pub mod past;
 pub mod record;
 pub mod run;
 pub mod segment;
 #[cfg(test)]
 mod tests;
+pub mod time_travel;
 
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};

@@ -57,7 +57,7 @@ pub fn apply(record: &Record<'_>, draft: &mut Draft) -> Result<(), FormatError> 
         draft.apply(&effect?.1).map_err(|error| FormatError(format!("transaction {number}: {error}")))?;
     }
     draft.finish_transaction(number);
-    if record.position.is_of(draft) {
+    if record.position.matches_graph(draft) {
         Ok(())
     } else {
         malformed(format!("fingerprint mismatch after applying transaction {number}"))

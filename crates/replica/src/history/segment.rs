@@ -28,7 +28,7 @@ impl Position {
     }
 
     /// Returns whether a graph is in this state.
-    pub fn is_of(&self, graph: &Graph) -> bool {
+    pub fn matches_graph(&self, graph: &Graph) -> bool {
         (self.number, self.fingerprint) == (graph.transaction_number(), graph.fingerprint())
     }
 }

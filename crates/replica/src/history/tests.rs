@@ -26,21 +26,21 @@ fn filled(count: u64, bytes_max: usize) -> History {
             mode,
             changes_bytes_max: 1 << 20,
         };
-        builder.push(&effects, None, &description).expect("it is small");
+        builder.push(&effects, None, &description).expect("within the size limit");
         draft.finish_transaction(number);
         let (header, payloads) = builder.finish();
-        let body = Entry::parse(&payloads[0]).expect("it is whole").body;
+        let body = Entry::parse(&payloads[0]).expect("valid encoding").body;
         // The parts of an entry may be cut at any byte.
         let cut = number as usize % body.len();
         let records = EntryRecords::of(&header, &[body.slice(..cut), body.slice(cut..)], usize::MAX)
-            .expect("it is whole");
+            .expect("valid encoding");
         history.append(records.bytes, records.last, records.last_uncaptured);
     }
     history
 }
 
 #[test]
-fn every_kept_transaction_is_found_by_its_number_and_by_its_time() {
+fn transactions_are_found_by_number_and_time() {
     let mut history = filled(1_000, usize::MAX);
     assert!(history.sealed.len() > 2 && !history.tail.is_empty());
     assert_eq!(history.feed_base(), 5);
@@ -59,25 +59,25 @@ fn every_kept_transaction_is_found_by_its_number_and_by_its_time() {
 }
 
 #[test]
-fn a_history_stays_within_its_bytes_and_reads_back_from_a_snapshot() {
+fn history_respects_its_limit_and_round_trips() {
     let (history, mut bytes) = (filled(2_000, 50_000), Vec::new());
     assert!((30_000..=50_000).contains(&history.bytes()) && history.base().number > 0);
-    history.write(&mut bytes).expect("a vector takes everything");
-    let read = History::read(&mut &bytes[..], usize::MAX).expect("it is whole");
+    history.write(&mut bytes).expect("writing to a Vec cannot fail");
+    let read = History::read(&mut &bytes[..], usize::MAX).expect("valid encoding");
     assert_eq!((read.base(), read.last(), read.bytes()), (history.base(), history.last(), history.bytes()));
     assert_eq!(filled(10, 0).base().number, 10);
 }
 
 #[test]
-fn every_damage_of_a_run_is_noticed() {
+fn corrupt_runs_are_detected() {
     let (history, mut whole) = (filled(8, usize::MAX), Vec::new());
-    run::write(&history.segments_after(4, usize::MAX).expect("all is kept"), &mut whole)
-        .expect("a vector takes everything");
-    assert_eq!(run::read(&whole).expect("it is whole")[0].records().count(), 4);
+    run::write(&history.segments_after(4, usize::MAX).expect("nothing was evicted"), &mut whole)
+        .expect("writing to a Vec cannot fail");
+    assert_eq!(run::read(&whole).expect("valid encoding")[0].records().count(), 4);
     assert!(run::read(&whole.repeat(2)).is_err(), "the second run does not follow the first");
     for bit in 0..whole.len() * 8 {
-        let mut damaged = whole.clone();
-        damaged[bit / 8] ^= 1 << (bit % 8);
-        assert!(run::read(&damaged).is_err() && run::read(&whole[..bit / 8]).is_err(), "bit {bit}");
+        let mut corrupt = whole.clone();
+        corrupt[bit / 8] ^= 1 << (bit % 8);
+        assert!(run::read(&corrupt).is_err() && run::read(&whole[..bit / 8]).is_err(), "bit {bit}");
     }
 }

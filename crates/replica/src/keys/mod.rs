@@ -46,7 +46,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_bytes::{FormatError, malformed, to_borsh};
 use samyama_graph::Value;
 
-use crate::limits::ANSWERS_BYTES_MAX;
+use crate::limits::STORED_RESULTS_BYTES_MAX;
 
 pub use self::table::{AppliedTransaction, ForwardKeyStatus, KeyTable};
 
@@ -116,15 +116,15 @@ pub struct Keyed {
     pub stamp_ms: u64,
     /// The leader's table size limit, logged so that all members evict the same keys.
     pub table_bytes_max: u32,
-    /// The encoded results (`crate::answer`).
-    pub answers: Arc<[u8]>,
+    /// The encoded results (`crate::stored_results`).
+    pub stored_results: Arc<[u8]>,
 }
 
 impl Keyed {
     /// Decodes all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
         let keyed: Self = borsh::from_slice(bytes).or_else(|error| malformed(error.to_string()))?;
-        if keyed.keys.is_empty() || keyed.answers.len() > ANSWERS_BYTES_MAX {
+        if keyed.keys.is_empty() || keyed.stored_results.len() > STORED_RESULTS_BYTES_MAX {
             return malformed("missing key, or invalid length of the stored results");
         }
         Ok(keyed)
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_read_back_and_damage_is_noticed() {
+    fn keys_round_trip_and_corruption_is_detected() {
         let forward = ForwardKey { node: 1, incarnation: u64::MAX, sequence: 3, resolved_below: 2 };
         assert_eq!(ForwardKey::from_value(&forward.to_value()), Some(forward));
         for keys in [
@@ -150,15 +150,15 @@ mod tests {
                 is_abandoned: false,
                 stamp_ms,
                 table_bytes_max: 9,
-                answers: Arc::from([1, 2, 3]),
+                stored_results: Arc::from([1, 2, 3]),
             };
             let mut bytes = to_borsh(&keyed);
             assert_eq!(Keyed::decode(&bytes), Ok(keyed));
             for length in 0..bytes.len() {
-                assert!(Keyed::decode(&bytes[..length]).is_err(), "it is cut to {length} bytes");
+                assert!(Keyed::decode(&bytes[..length]).is_err(), "truncated to {length} bytes");
             }
             bytes.push(0);
-            assert!(Keyed::decode(&bytes).is_err(), "a byte too many");
+            assert!(Keyed::decode(&bytes).is_err(), "trailing byte");
         }
     }
 }

@@ -26,8 +26,8 @@ pub struct AppliedTransaction {
     pub number: u64,
     /// See `Keyed::is_abandoned`.
     pub is_abandoned: bool,
-    /// The encoded results (`crate::answer`).
-    pub answers: Arc<[u8]>,
+    /// The encoded results (`crate::stored_results`).
+    pub stored_results: Arc<[u8]>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,28 +76,32 @@ pub struct KeyTable {
 
 impl KeyTable {
     /// Adds the keys of a transaction that was applied.
-    pub fn note(&mut self, keyed: Keyed, index: LogIndex, number: u64) {
+    pub fn record(&mut self, keyed: Keyed, index: LogIndex, number: u64) {
         let Keyed {
             keys: TransactionKeys { forward, client },
             is_abandoned,
             stamp_ms,
             table_bytes_max,
-            answers,
+            stored_results,
         } = keyed;
-        let applied = AppliedTransaction { index, number, is_abandoned, answers };
+        let applied = AppliedTransaction { index, number, is_abandoned, stored_results };
         if let Some(client) = client {
-            self.note_client(
+            self.record_client_key(
                 client,
                 ClientApplied { applied: applied.clone(), stamp_ms },
                 table_bytes_max as usize,
             );
         }
         if let Some(forward) = forward {
-            self.note_forward(&forward, applied, FORWARD_KEYS_BYTES_MAX.min(table_bytes_max as usize / 2));
+            self.record_forward_key(
+                &forward,
+                applied,
+                FORWARD_KEYS_BYTES_MAX.min(table_bytes_max as usize / 2),
+            );
         }
     }
 
-    fn note_forward(&mut self, key: &ForwardKey, applied: AppliedTransaction, bytes_max: usize) {
+    fn record_forward_key(&mut self, key: &ForwardKey, applied: AppliedTransaction, bytes_max: usize) {
         let forwarding = self.forwarding.entry(key.node).or_default();
         if key.incarnation < forwarding.incarnation {
             return;
@@ -106,15 +110,15 @@ impl KeyTable {
             *forwarding = Forwarding { incarnation: key.incarnation, ..Forwarding::default() };
         }
         forwarding.number = applied.number;
-        forwarding.forget_below(key.resolved_below);
+        forwarding.evict_below(key.resolved_below);
         if key.sequence >= forwarding.resolved_below && !forwarding.kept.contains_key(&key.sequence) {
-            forwarding.bytes += KEY_BYTES + applied.answers.len();
+            forwarding.bytes += KEY_BYTES + applied.stored_results.len();
             forwarding.kept.insert(key.sequence, applied);
         }
         while (forwarding.kept.len() > FORWARD_KEYS_MAX || forwarding.bytes > bytes_max)
             && let Some((&oldest, _)) = forwarding.kept.first_key_value()
         {
-            forwarding.forget_below(oldest + 1);
+            forwarding.evict_below(oldest + 1);
         }
         if self.forwarding.len() > FORWARDING_NODES_MAX {
             let oldest = self.forwarding.iter().min_by_key(|(_, forwarding)| forwarding.number);
@@ -125,12 +129,12 @@ impl KeyTable {
     }
 
     fn insert_client(&mut self, key: Arc<str>, client: ClientApplied) {
-        self.client_bytes += KEY_BYTES + key.len() + client.applied.answers.len();
+        self.client_bytes += KEY_BYTES + key.len() + client.applied.stored_results.len();
         self.by_age.insert(client.applied.number, Arc::clone(&key));
         self.clients.insert(key, client);
     }
 
-    fn note_client(&mut self, key: Arc<str>, client: ClientApplied, bytes_max: usize) {
+    fn record_client_key(&mut self, key: Arc<str>, client: ClientApplied, bytes_max: usize) {
         if self.clients.contains_key(&key) {
             return;
         }
@@ -139,12 +143,12 @@ impl KeyTable {
         // The writer admits several statements before knowing their result sizes, so the table may slightly
         // exceed its limits. It never evicts a key early.
         while (self.clients.len() > CLIENT_KEYS_MAX || self.client_bytes > bytes_max)
-            && !self.is_oldest_young(now_ms)
+            && !self.is_oldest_unexpired(now_ms)
             && let Some((number, oldest)) = self.by_age.get_min().cloned()
         {
             self.by_age.remove(&number);
             if let Some(client) = self.clients.remove(&oldest) {
-                self.client_bytes -= KEY_BYTES + oldest.len() + client.applied.answers.len();
+                self.client_bytes -= KEY_BYTES + oldest.len() + client.applied.stored_results.len();
             }
         }
     }
@@ -175,11 +179,11 @@ impl KeyTable {
     pub fn is_full(&self, more: usize, more_bytes: usize, bytes_max: usize, now_ms: u64) -> bool {
         let count = self.clients.len() + more;
         let bytes = self.client_bytes + more_bytes + more * KEY_BYTES;
-        (count >= CLIENT_KEYS_MAX || bytes >= bytes_max) && self.is_oldest_young(now_ms)
+        (count >= CLIENT_KEYS_MAX || bytes >= bytes_max) && self.is_oldest_unexpired(now_ms)
     }
 
     /// Returns true if the oldest idempotency key is younger than `CLIENT_KEY_AGE_MS_MIN`.
-    fn is_oldest_young(&self, now_ms: u64) -> bool {
+    fn is_oldest_unexpired(&self, now_ms: u64) -> bool {
         let oldest = self.by_age.get_min().and_then(|(_, key)| self.clients.get(key));
         oldest.is_some_and(|client| now_ms.saturating_sub(client.stamp_ms) < CLIENT_KEY_AGE_MS_MIN)
     }
@@ -197,14 +201,14 @@ impl KeyTable {
 
 impl Forwarding {
     /// Drops the keys below `sequence`.
-    fn forget_below(&mut self, sequence: u64) {
+    fn evict_below(&mut self, sequence: u64) {
         if sequence <= self.resolved_below {
             return;
         }
         self.resolved_below = sequence;
         let kept = self.kept.split_off(&sequence);
         for applied in std::mem::replace(&mut self.kept, kept).values() {
-            self.bytes -= KEY_BYTES + applied.answers.len();
+            self.bytes -= KEY_BYTES + applied.stored_results.len();
         }
     }
 }
@@ -223,7 +227,7 @@ impl KeyTable {
         let mut table = Self { forwarding, ..Self::default() };
         for forwarding in table.forwarding.values_mut() {
             forwarding.bytes =
-                forwarding.kept.values().map(|applied| KEY_BYTES + applied.answers.len()).sum();
+                forwarding.kept.values().map(|applied| KEY_BYTES + applied.stored_results.len()).sum();
         }
         clients.into_iter().for_each(|(key, client)| table.insert_client(key, client));
         Ok(table)
@@ -246,7 +250,7 @@ mod tests {
             is_abandoned: false,
             stamp_ms,
             table_bytes_max: CLIENT_KEYS_BYTES_MAX as u32,
-            answers: Arc::from([9]),
+            stored_results: Arc::from([9]),
         }
     }
 
@@ -255,31 +259,31 @@ mod tests {
     }
 
     #[test]
-    fn what_a_forwarding_node_has_resolved_is_forgotten_and_can_not_come_again() {
+    fn resolved_keys_are_evicted_and_cannot_be_reused() {
         let mut table = KeyTable::default();
         for sequence in 1..=5 {
-            table.note(keyed(Some(forward(1, sequence, 0)), None, 0), sequence, sequence);
+            table.record(keyed(Some(forward(1, sequence, 0)), None, 0), sequence, sequence);
         }
         assert!(is_applied(&table.forward(&forward(1, 3, 0))));
         assert_eq!(table.forward(&forward(1, 6, 0)), ForwardKeyStatus::New);
-        table.note(keyed(Some(forward(1, 7, 5)), None, 0), 7, 7);
+        table.record(keyed(Some(forward(1, 7, 5)), None, 0), 7, 7);
         assert_eq!(table.forward(&forward(1, 3, 0)), ForwardKeyStatus::Stale, "it was resolved");
         assert!(
             is_applied(&table.forward(&forward(1, 5, 0))) && is_applied(&table.forward(&forward(1, 7, 0)))
         );
-        assert_eq!(table.forward(&forward(1, 6, 0)), ForwardKeyStatus::New, "it may still come");
+        assert_eq!(table.forward(&forward(1, 6, 0)), ForwardKeyStatus::New, "still unresolved");
         assert_eq!(table.counts(), (2, 0));
-        table.note(keyed(Some(forward(2, 0, 0)), None, 0), 8, 8);
-        assert_eq!(table.forward(&forward(1, 6, 0)), ForwardKeyStatus::Stale, "its process is gone");
+        table.record(keyed(Some(forward(2, 0, 0)), None, 0), 8, 8);
+        assert_eq!(table.forward(&forward(1, 6, 0)), ForwardKeyStatus::Stale, "earlier incarnation");
         assert_eq!(table.forward(&forward(2, 1, 0)), ForwardKeyStatus::New);
         assert_eq!(table.incarnation(2), 2);
     }
 
     #[test]
-    fn of_two_transactions_with_one_key_the_first_stands() {
+    fn the_first_transaction_with_a_key_wins() {
         let mut table = KeyTable::default();
-        table.note(keyed(Some(forward(1, 1, 0)), Some("k"), 5), 10, 20);
-        table.note(keyed(Some(forward(1, 1, 0)), Some("k"), 6), 11, 21);
+        table.record(keyed(Some(forward(1, 1, 0)), Some("k"), 5), 10, 20);
+        table.record(keyed(Some(forward(1, 1, 0)), Some("k"), 6), 11, 21);
         assert_eq!(table.client("k").map(|applied| (applied.index, applied.number)), Some((10, 20)));
         let ForwardKeyStatus::Applied(applied) = table.forward(&forward(1, 1, 0)) else {
             panic!("it was applied")
@@ -288,18 +292,18 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_keys_of_clients_go_first_and_never_too_early() {
+    fn client_keys_are_evicted_oldest_first_and_never_early() {
         let mut table = KeyTable::default();
         for number in 1..=CLIENT_KEYS_MAX as u64 {
-            table.note(keyed(None, Some(&format!("k{number}")), 1_000), number, number);
+            table.record(keyed(None, Some(&format!("k{number}")), 1_000), number, number);
         }
         assert!(
             table.is_full(0, 0, CLIENT_KEYS_BYTES_MAX, 1_000 + CLIENT_KEY_AGE_MS_MIN - 1),
-            "the oldest is too young to go"
+            "the oldest key has not expired"
         );
         assert!(!table.is_full(0, 0, CLIENT_KEYS_BYTES_MAX, 1_000 + CLIENT_KEY_AGE_MS_MIN));
         let next = CLIENT_KEYS_MAX as u64 + 1;
-        table.note(keyed(None, Some("new"), 1_000 + CLIENT_KEY_AGE_MS_MIN), next, next);
+        table.record(keyed(None, Some("new"), 1_000 + CLIENT_KEY_AGE_MS_MIN), next, next);
         assert_eq!(table.counts(), (0, CLIENT_KEYS_MAX));
         assert!(
             table.client("k1").is_none() && table.client("k2").is_some() && table.client("new").is_some()
@@ -307,17 +311,17 @@ mod tests {
     }
 
     #[test]
-    fn keys_with_large_answers_are_kept_as_long_and_fill_the_table() {
+    fn large_results_fill_the_table_without_early_eviction() {
         let large = |key: u64, stamp_ms| Keyed {
-            answers: vec![0; 60_000].into(),
+            stored_results: vec![0; 60_000].into(),
             ..keyed(None, Some(&key.to_string()), stamp_ms)
         };
         let mut table = KeyTable::default();
         for number in 0..1_200 {
-            table.note(large(number, 1_000), number, number);
+            table.record(large(number, 1_000), number, number);
         }
         assert!(table.client("0").is_some() && table.is_full(0, 0, CLIENT_KEYS_BYTES_MAX, 11_000));
-        table.note(large(1_200, 1_000 + CLIENT_KEY_AGE_MS_MIN), 1_200, 1_200);
+        table.record(large(1_200, 1_000 + CLIENT_KEY_AGE_MS_MIN), 1_200, 1_200);
         assert!(table.client("0").is_none() && table.client_bytes <= CLIENT_KEYS_BYTES_MAX);
     }
 
@@ -325,27 +329,24 @@ mod tests {
     fn a_node_with_too_many_open_keys_loses_the_oldest() {
         let mut table = KeyTable::default();
         for sequence in 0..=FORWARD_KEYS_MAX as u64 {
-            table.note(keyed(Some(forward(1, sequence, 0)), None, 0), sequence, sequence);
+            table.record(keyed(Some(forward(1, sequence, 0)), None, 0), sequence, sequence);
         }
         assert_eq!(table.forward(&forward(1, 0, 0)), ForwardKeyStatus::Stale);
         assert!(is_applied(&table.forward(&forward(1, 1, 0))));
     }
 
     #[test]
-    fn a_table_reads_back_and_every_flipped_bit_is_noticed() {
+    fn table_round_trips_and_detects_bit_flips() {
         let mut table = KeyTable::default();
-        table.note(keyed(Some(forward(1, 4, 2)), Some("mine"), 5), 10, 20);
-        table.note(keyed(Some(forward(1, 6, 2)), None, 0), 11, 21);
+        table.record(keyed(Some(forward(1, 4, 2)), Some("mine"), 5), 10, 20);
+        table.record(keyed(Some(forward(1, 6, 2)), None, 0), 11, 21);
         let mut bytes = Vec::new();
-        table.write(&mut bytes).expect("a vector takes it");
+        table.write(&mut bytes).expect("writing to a Vec cannot fail");
         assert_eq!(KeyTable::read(&mut bytes.as_slice()).ok(), Some(table));
         for bit in 0..bytes.len() * 8 {
-            let mut damaged = bytes.clone();
-            damaged[bit / 8] ^= 1 << (bit % 8);
-            assert!(
-                KeyTable::read(&mut damaged.as_slice()).is_err(),
-                "bit {bit} is flipped and nobody notices"
-            );
+            let mut corrupt = bytes.clone();
+            corrupt[bit / 8] ^= 1 << (bit % 8);
+            assert!(KeyTable::read(&mut corrupt.as_slice()).is_err(), "flipping bit {bit} went undetected");
         }
     }
 }

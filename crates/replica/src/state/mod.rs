@@ -54,10 +54,10 @@ pub struct ReadPosition {
 }
 
 impl Published {
-    /// Returns the index to wait for before reading at `asked`. While a snapshot is loading there is no
+    /// Returns the index to wait for before reading at `requested`. While a snapshot is loading there is no
     /// readable graph, so the result is past the current index.
-    pub fn needed_for(&self, asked: LogIndex) -> LogIndex {
-        if self.view.is_outline() { asked.max(self.index + 1) } else { asked }
+    pub fn needed_for(&self, requested: LogIndex) -> LogIndex {
+        if self.view.is_outline() { requested.max(self.index + 1) } else { requested }
     }
 
     pub fn position(&self) -> ReadPosition {
@@ -98,7 +98,7 @@ pub enum TransactionOutcome {
 
 impl Outcomes {
     /// Records an entry's leader. Leader ids are monotonic along the committed log.
-    pub fn note_leader(&mut self, leader: Leadership, index: LogIndex) {
+    pub fn record_leader(&mut self, leader: Leadership, index: LogIndex) {
         assert!(
             self.last_leader.is_none_or(|last| last <= leader),
             "entry {index} comes from leader {leader:?}, after one from {:?}: the log is inconsistent",
@@ -108,7 +108,7 @@ impl Outcomes {
     }
 
     /// Records that the transactions of an entry were applied at `index`.
-    pub fn note_applied(&mut self, header: &EntryHeader, index: LogIndex) {
+    pub fn record_applied(&mut self, header: &EntryHeader, index: LogIndex) {
         match self.ranges.back_mut() {
             Some(range) if range.epoch == header.epoch => {
                 range.last = header.last();
@@ -239,12 +239,12 @@ impl ReplicaState {
         self.allocated_bytes.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn note_allocated(&self, bytes: isize) {
+    pub(crate) fn record_allocation(&self, bytes: isize) {
         self.allocated_bytes.fetch_add(bytes.try_into().unwrap_or(0), Ordering::Relaxed);
     }
 
     /// Persists the HNSW graphs of vector indexes in a directory. Its parent must exist.
-    pub fn keep_vector_indexes_in(&self, data: Arc<Directory>, directory: PathBuf) {
+    pub fn set_vector_directory(&self, data: Arc<Directory>, directory: PathBuf) {
         self.vector_files.get_or_init(|| Arc::new(VectorFiles::new(data, directory)));
     }
 
@@ -338,11 +338,11 @@ impl ReplicaState {
     }
 
     /// Records the graph fingerprint after each of these entries.
-    pub fn note_fingerprints(&self, newest: &[(LogIndex, u128)]) {
+    pub fn record_fingerprints(&self, newest: &[(LogIndex, u128)]) {
         let mut kept = self.fingerprints.lock();
         kept.extend(newest);
-        let superfluous = kept.len().saturating_sub(FINGERPRINTS_MAX);
-        kept.drain(..superfluous);
+        let excess = kept.len().saturating_sub(FINGERPRINTS_MAX);
+        kept.drain(..excess);
     }
 
     /// Returns the fingerprints after the newest entries, oldest first. If the lists of two nodes overlap,
@@ -411,24 +411,24 @@ mod tests {
     }
 
     #[test]
-    fn a_outcome_is_known_only_after_a_later_leader() {
+    fn an_outcome_is_known_only_after_a_later_leader() {
         let mut outcomes = Outcomes::default();
         let mine = epoch(1, 1);
-        outcomes.note_leader(mine.leader, 2);
-        outcomes.note_applied(&header(mine, 1, 3), 2);
+        outcomes.record_leader(mine.leader, 2);
+        outcomes.record_applied(&header(mine, 1, 3), 2);
         assert_eq!(outcomes.outcome(mine, 3), TransactionOutcome::Applied(2));
         assert_eq!(outcomes.outcome(mine, 4), TransactionOutcome::Open);
-        outcomes.note_leader(Leadership { term: 1, node: 2 }, 3);
+        outcomes.record_leader(Leadership { term: 1, node: 2 }, 3);
         assert_eq!(outcomes.outcome(mine, 4), TransactionOutcome::Never);
         assert_eq!(
             outcomes.outcome(epoch(1, 5), 4),
             TransactionOutcome::Never,
-            "another epoch under the same leader is another name"
+            "epochs of the same leader are distinct"
         );
     }
 
     #[tokio::test]
-    async fn nobody_waits_for_a_database_that_is_closed() {
+    async fn closing_a_database_wakes_waiters() {
         let (replica, hour) = (ReplicaState::new(), Duration::from_secs(3600));
         let mut waiting = Box::pin(join(replica.resolve(epoch(1, 1), 1, hour), replica.wait_for(1, hour)));
         assert_eq!((&mut waiting).now_or_never(), None);
@@ -437,12 +437,12 @@ mod tests {
     }
 
     #[test]
-    fn a_forgotten_epoch_is_not_called_never() {
+    fn an_evicted_epoch_has_an_unknown_outcome() {
         let mut outcomes = Outcomes::default();
         for term in 1..=(EPOCHS_MAX as u64 + 1) {
             let epoch = epoch(term, term);
-            outcomes.note_leader(epoch.leader, term);
-            outcomes.note_applied(&header(epoch, term, 1), term);
+            outcomes.record_leader(epoch.leader, term);
+            outcomes.record_applied(&header(epoch, term, 1), term);
         }
         assert_eq!(outcomes.outcome(epoch(1, 1), 1), TransactionOutcome::Open);
         assert_eq!(outcomes.outcome(epoch(2, 2), 2), TransactionOutcome::Applied(2));

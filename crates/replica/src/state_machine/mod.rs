@@ -113,7 +113,7 @@ impl Machine {
 
     /// Reverts to the published state after a panic, discarding the entry. Only for in-memory databases; with
     /// a log, such a panic stops the node.
-    pub fn go_back(&mut self, id: PanicId) {
+    pub fn revert_to_published(&mut self, id: PanicId) {
         if self.is_publishing {
             // Other threads may already have seen a part of the change.
             panics::end_node(Fatal::Broken(format!("{id}: the graph may be partially updated")));
@@ -132,7 +132,7 @@ impl Machine {
         if !self.keyed.is_empty() {
             let mut keys = self.replica.keys.lock();
             for (keyed, index, number) in self.keyed.drain(..) {
-                keys.note(keyed, index, number);
+                keys.record(keyed, index, number);
             }
         }
         for EntryRecords { bytes, last, last_uncaptured } in self.records.drain(..) {
@@ -147,7 +147,7 @@ impl Machine {
     }
 
     fn apply_entry(&mut self, work: &mut ApplyWork, entry: &CommittedEntry) -> Applied {
-        self.state.outcomes.note_leader(entry.leader, entry.index);
+        self.state.outcomes.record_leader(entry.leader, entry.index);
         if self.state.parts.as_ref().is_some_and(|parts| parts.header.epoch.leader != entry.leader) {
             // The leader that proposed these parts was deposed, so the rest will never arrive.
             self.drop_parts();
@@ -199,7 +199,7 @@ impl Machine {
             self.keyed.extend(keyed.into_iter().map(|(keyed, number)| (keyed, index, number)));
         }
         self.record(index, &header, std::slice::from_ref(&entry.body));
-        self.take_over(work, index, &header, prepared);
+        self.adopt_prepared(work, index, &header, prepared);
     }
 
     fn record(&mut self, index: LogIndex, header: &EntryHeader, bodies: &[Bytes]) {
@@ -210,7 +210,7 @@ impl Machine {
     }
 
     /// Replaces `work` with the writer's prepared view, if any, and records the entry as applied.
-    fn take_over(
+    fn adopt_prepared(
         &mut self,
         work: &mut ApplyWork,
         index: LogIndex,
@@ -233,7 +233,7 @@ impl Machine {
             "log entry {index} ends at transaction {number}, not {}",
             header.last()
         );
-        self.state.outcomes.note_applied(header, index);
+        self.state.outcomes.record_applied(header, index);
     }
 
     // ------------------------------------------------------------------------------------------------ parts
@@ -308,7 +308,7 @@ impl Machine {
         }
         self.keyed.extend(keyed.into_iter().map(|(keyed, number)| (keyed, index, number)));
         self.record(index, &parts.header, &parts.bodies);
-        self.take_over(work, index, &parts.header, prepared);
+        self.adopt_prepared(work, index, &parts.header, prepared);
     }
 }
 
@@ -409,13 +409,13 @@ impl StateMachine for Machine {
                 self.state.applied
             );
             let (applied, bytes) = measured(|| self.apply_entry(&mut work, entry));
-            self.replica.note_allocated(bytes);
+            self.replica.record_allocation(bytes);
             results.push(applied);
             self.state.applied = Some(entry.index);
             fingerprints.push((entry.index, work.fingerprint()));
         }
         self.state.view = work.freeze();
-        self.replica.note_fingerprints(&fingerprints);
+        self.replica.record_fingerprints(&fingerprints);
         self.publish();
         results
     }
@@ -487,7 +487,7 @@ impl StateMachine for Machine {
             state.applied
         );
         self.state = SnapshotState { view: state.view.with_deferred_builds(), applied: last, ..state };
-        self.replica.note_fingerprints(&[(last.unwrap_or(0), self.state.view.fingerprint())]);
+        self.replica.record_fingerprints(&[(last.unwrap_or(0), self.state.view.fingerprint())]);
         self.gathering = None;
         *self.replica.keys.lock() = keys;
         // Free the old history outside the lock.

@@ -39,7 +39,7 @@ fn push(builder: &mut EntryBuilder, effects: &[Effect], keyed: Option<&Keyed>) -
 fn entry(epoch: WriterEpoch, first: u64, transactions: &[Vec<Effect>]) -> Bytes {
     let mut builder = EntryBuilder::new(epoch, first);
     for effects in transactions {
-        push(&mut builder, effects, None).expect("it is small");
+        push(&mut builder, effects, None).expect("within the size limit");
     }
     let (_, payloads) = builder.finish();
     let [payload] = payloads.as_slice() else { panic!("it fits into one log entry") };
@@ -51,19 +51,19 @@ fn committed(index: LogIndex, leader: Leadership, payload: Bytes) -> CommittedEn
 }
 
 #[test]
-fn an_entry_reads_back_and_every_flipped_bit_is_noticed() {
+fn entry_round_trips_and_detects_bit_flips() {
     let payload = entry(EPOCH, 5, &[label(), transaction(0), transaction(1)]);
-    let parsed = Entry::parse(&payload).expect("it is whole");
+    let parsed = Entry::parse(&payload).expect("valid encoding");
     assert_eq!((parsed.header.first, parsed.header.last(), parsed.header.epoch), (5, 7, EPOCH));
     assert_eq!(read(&parsed, usize::MAX), [(5, 1), (6, 1), (7, 1)]);
     for bit in 0..payload.len() * 8 {
-        let mut damaged = payload.to_vec();
-        damaged[bit / 8] ^= 1 << (bit % 8);
-        assert!(Entry::parse(&damaged.into()).is_err(), "bit {bit} is flipped and nobody notices");
+        let mut corrupt = payload.to_vec();
+        corrupt[bit / 8] ^= 1 << (bit % 8);
+        assert!(Entry::parse(&corrupt.into()).is_err(), "flipping bit {bit} went undetected");
     }
     for length in 0..payload.len() {
         let cut = payload.slice(..length);
-        assert!(Entry::parse(&cut).is_err(), "it is cut to {length} bytes and nobody notices");
+        assert!(Entry::parse(&cut).is_err(), "truncation to {length} bytes went undetected");
     }
 }
 
@@ -75,39 +75,39 @@ fn read(entry: &Entry, size: usize) -> Vec<(u64, usize)> {
             EntryPiece::Effect(..) => effects += 1,
             EntryPiece::End(number, _) => seen.push((number, std::mem::take(&mut effects))),
         });
-        fed.expect("it is whole");
+        fed.expect("valid encoding");
     }
-    reader.finish().expect("it is whole");
+    reader.finish().expect("valid encoding");
     seen
 }
 
 #[test]
-fn a_body_may_be_cut_anywhere() {
+fn a_body_can_be_split_at_any_byte() {
     let both = [transaction(1), transaction(2)].concat();
     let payload = entry(EPOCH, 5, &[label(), transaction(0), both, Vec::new()]);
-    let parsed = Entry::parse(&payload).expect("it is whole");
+    let parsed = Entry::parse(&payload).expect("valid encoding");
     for size in 1..=parsed.body.len() {
-        assert_eq!(read(&parsed, size), [(5, 1), (6, 1), (7, 2), (8, 0)], "cut into {size} bytes");
+        assert_eq!(read(&parsed, size), [(5, 1), (6, 1), (7, 2), (8, 0)], "chunk size {size}");
     }
     // The ends of transactions are also found when effects are skipped.
     let (mut reader, mut ends) = (BodyReader::new(&parsed.header, true), 0);
     for piece in parsed.body.chunks(7) {
         let fed = reader.feed(piece, &mut |piece| match piece {
-            EntryPiece::Effect(..) => panic!("effects are not wanted"),
+            EntryPiece::Effect(..) => panic!("effects should be skipped"),
             EntryPiece::End(..) => ends += 1,
         });
-        fed.expect("it is whole");
+        fed.expect("valid encoding");
     }
-    reader.finish().expect("it is whole");
+    reader.finish().expect("valid encoding");
     assert_eq!(ends, 4);
     let mut reader = BodyReader::new(&parsed.header, false);
     let rest = parsed.body.len() - 1;
-    reader.feed(&parsed.body[..rest], &mut |_| {}).expect("so far it is");
+    reader.feed(&parsed.body[..rest], &mut |_| {}).expect("valid prefix");
     assert!(reader.finish().is_err(), "the last byte is missing");
 }
 
 #[test]
-fn what_was_computed_elsewhere_or_out_of_its_chain_changes_nothing() {
+fn entries_with_the_wrong_leader_or_number_are_fenced() {
     let replica = ReplicaState::new();
     let mut machine = Machine::new(Arc::clone(&replica), false);
     let later = Leadership { term: 4, node: 1 };
@@ -136,21 +136,21 @@ fn what_was_computed_elsewhere_or_out_of_its_chain_changes_nothing() {
 
 #[test]
 #[should_panic(expected = "the log is inconsistent")]
-fn leaders_never_go_back_along_the_log() {
+fn leader_ids_must_be_monotonic() {
     let mut machine = Machine::new(ReplicaState::new(), false);
     machine.apply(vec![committed(1, LEADER, Bytes::new())]);
     machine.apply(vec![committed(2, Leadership { term: 2, node: 9 }, Bytes::new())]);
 }
 
 #[test]
-fn a_snapshot_carries_the_graph_and_what_became_of_proposals() {
+fn a_snapshot_contains_the_graph_and_proposal_outcomes() {
     let (replica, restored) = (ReplicaState::new(), ReplicaState::new());
     let mut machine = Machine::new(Arc::clone(&replica), false);
     machine.apply(vec![committed(8, LEADER, entry(EPOCH, 1, &[label(), transaction(0), transaction(5)]))]);
     let mut bytes = Vec::new();
-    machine.snapshot_source().write(&mut bytes).expect("a vector takes it");
+    machine.snapshot_source().write(&mut bytes).expect("writing to a Vec cannot fail");
     let mut other = Machine::new(Arc::clone(&restored), false);
-    let staged = (other.decode_snapshot())(&mut bytes.as_slice()).expect("it is whole");
+    let staged = (other.decode_snapshot())(&mut bytes.as_slice()).expect("valid encoding");
     other.install(staged, Some(8));
     let (here, there) = (replica.published(), restored.published());
     assert_eq!(here.view.fingerprint(), there.view.fingerprint());
@@ -161,10 +161,10 @@ fn a_snapshot_carries_the_graph_and_what_became_of_proposals() {
     assert_eq!(machine.apply(vec![next.clone()]), other.apply(vec![next]));
     assert_eq!(replica.published().view.fingerprint(), restored.published().view.fingerprint());
     for at in 0..bytes.len() {
-        let mut damaged = bytes.clone();
-        damaged[at] ^= 0x10;
-        let read = (other.decode_snapshot())(&mut damaged.as_slice());
-        assert!(read.is_err(), "byte {at} of {} is damaged and nobody notices", bytes.len());
+        let mut corrupt = bytes.clone();
+        corrupt[at] ^= 0x10;
+        let read = (other.decode_snapshot())(&mut corrupt.as_slice());
+        assert!(read.is_err(), "corruption at byte {at} of {} went undetected", bytes.len());
     }
 }
 
@@ -185,10 +185,9 @@ fn parts(epoch: WriterEpoch, first: u64, nodes: std::ops::Range<u64>) -> Vec<Byt
         is_abandoned: false,
         stamp_ms: 0,
         table_bytes_max: 1 << 20,
-        answers: Arc::from([]),
+        stored_results: Arc::from([]),
     };
-    push(&mut builder, &nodes.map(create).collect::<Vec<_>>(), Some(&keyed))
-        .expect("it is no larger than it may be");
+    push(&mut builder, &nodes.map(create).collect::<Vec<_>>(), Some(&keyed)).expect("within the size limit");
     let (header, payloads) = builder.finish();
     assert_eq!(payloads.len(), header.parts as usize);
     assert!(payloads.iter().all(|payload| payload.len() < PART_BYTES_MAX + 100));
@@ -221,7 +220,7 @@ fn run(log: &[CommittedEntry]) -> (Arc<ReplicaState>, Vec<Applied>) {
 #[test]
 fn a_large_entry_takes_effect_with_its_last_part() {
     let parts = parts(EPOCH, 2, 0..300);
-    assert!(parts.len() > 2, "it is large");
+    assert!(parts.len() > 2, "expected a large entry");
     let log = log(parts.iter().map(|part| (LEADER, part.clone())));
     let (replica, applied) = run(&log);
     assert!(applied.iter().all(|applied| *applied == Applied::Done));
@@ -249,33 +248,36 @@ fn a_change_of_leader_between_parts_discards_them() {
     let next = Leadership { term: 4, node: 3 };
     let parts = parts(EPOCH, 2, 0..300);
     for at in 1..parts.len() {
-        let (before, behind) = parts.split_at(at);
+        let (before, remaining) = parts.split_at(at);
         let before = before.iter().map(|part| (LEADER, part.clone()));
         // The remaining parts follow under the new leader's id, which no real writer would propose.
-        let behind = behind.iter().map(|part| (next, part.clone()));
-        let again = entry(WriterEpoch { leader: next, opened_at: 9 }, 2, &[transaction(7)]);
-        let log = log(before.chain([(next, Bytes::new())]).chain(behind).chain([(next, again)]));
+        let remaining = remaining.iter().map(|part| (next, part.clone()));
+        let retried = entry(WriterEpoch { leader: next, opened_at: 9 }, 2, &[transaction(7)]);
+        let log = log(before.chain([(next, Bytes::new())]).chain(remaining).chain([(next, retried)]));
         let (replica, applied) = run(&log);
-        assert_eq!(replica.published().view.node_count(), 1, "only what came after took effect");
+        assert_eq!(replica.published().view.node_count(), 1, "only the later entry took effect");
         assert_eq!(applied.last(), Some(&Applied::Done));
-        assert_eq!(applied.iter().filter(|one| **one == Applied::Fenced).count(), parts.len() - at);
+        assert_eq!(applied.iter().filter(|outcome| **outcome == Applied::Fenced).count(), parts.len() - at);
         assert_eq!(replica.outcomes().outcome(EPOCH, 2), TransactionOutcome::Never);
     }
 }
 
 #[test]
-fn a_part_that_is_missing_ends_the_entry() {
+fn a_missing_part_discards_the_entry() {
     let reopened = WriterEpoch { opened_at: 12, ..EPOCH };
     let parts = parts(EPOCH, 2, 0..300);
     for missing in 0..parts.len() {
         let rest = parts.iter().enumerate().filter(|(i, _)| *i != missing);
         let rest = rest.map(|(_, part)| (LEADER, part.clone()));
         // The writer reopened under the same leader and reuses the number.
-        let again = entry(reopened, 2, &[transaction(7)]);
-        let log = log(rest.chain([(LEADER, again)]));
+        let retried = entry(reopened, 2, &[transaction(7)]);
+        let log = log(rest.chain([(LEADER, retried)]));
         let (replica, applied) = run(&log);
         assert_eq!(replica.published().view.node_count(), 1, "part {missing} is missing");
-        assert_eq!(applied.iter().filter(|one| **one == Applied::Fenced).count(), parts.len() - 1 - missing);
+        assert_eq!(
+            applied.iter().filter(|outcome| **outcome == Applied::Fenced).count(),
+            parts.len() - 1 - missing
+        );
         assert_eq!(applied.last(), Some(&Applied::Done));
     }
 }
@@ -288,20 +290,20 @@ fn a_snapshot_between_parts_holds_them() {
         let mut machine = Machine::new(ReplicaState::new(), false);
         machine.apply(log[..at].to_vec());
         let mut bytes = Vec::new();
-        machine.snapshot_source().write(&mut bytes).expect("a vector takes it");
+        machine.snapshot_source().write(&mut bytes).expect("writing to a Vec cannot fail");
         let replica = ReplicaState::new();
         let mut other = Machine::new(Arc::clone(&replica), false);
-        let staged = (other.decode_snapshot())(&mut bytes.as_slice()).expect("it is whole");
+        let staged = (other.decode_snapshot())(&mut bytes.as_slice()).expect("valid encoding");
         other.install(staged, Some(at as u64));
         other.apply(log[at..].to_vec());
         let (here, there) = (replica.published(), whole.published());
-        assert_eq!(here.view.fingerprint(), there.view.fingerprint(), "a snapshot behind entry {at}");
+        assert_eq!(here.view.fingerprint(), there.view.fingerprint(), "snapshot after entry {at}");
         assert_eq!(replica.forward_key(&forward_key(2)), whole.forward_key(&forward_key(2)));
         if at > 2 {
             for bit in [8 * 60, 8 * 100_000, bytes.len() * 8 - 1] {
-                let mut damaged = bytes.clone();
-                damaged[bit / 8] ^= 1 << (bit % 8);
-                assert!((other.decode_snapshot())(&mut damaged.as_slice()).is_err(), "bit {bit} is flipped");
+                let mut corrupt = bytes.clone();
+                corrupt[bit / 8] ^= 1 << (bit % 8);
+                assert!((other.decode_snapshot())(&mut corrupt.as_slice()).is_err(), "bit {bit} is flipped");
             }
         }
     }

@@ -39,7 +39,7 @@ impl KeyAllocator {
     }
 
     /// Allocates a unique key.
-    pub fn draw(self: &Arc<Self>) -> AllocatedKey {
+    pub fn allocate(self: &Arc<Self>) -> AllocatedKey {
         let mut ring = self.state.lock();
         if ring.incarnation == 0 {
             ring.incarnation = self.incarnation();
@@ -91,17 +91,17 @@ impl Drop for AllocatedKey {
 
 /// The metadata attached to a forwarded request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ForwardNote {
+pub struct ForwardMetadata {
     pub key: ForwardKey,
     /// Whether an earlier attempt may still be in flight. If so, the key is logged even for a no-op.
-    pub is_again: bool,
+    pub is_retry: bool,
     /// Used with COMMIT: commit nothing, but prevent this key from taking effect later.
     pub resolves: bool,
 }
 
-impl ForwardNote {
+impl ForwardMetadata {
     pub fn to_value(self) -> Value {
-        let flags = Value::Integer(i64::from(self.is_again) | i64::from(self.resolves) << 1);
+        let flags = Value::Integer(i64::from(self.is_retry) | i64::from(self.resolves) << 1);
         vec![self.key.to_value(), flags].into()
     }
 
@@ -110,7 +110,7 @@ impl ForwardNote {
         let Value::List(parts) = value else { return None };
         let [key, Value::Integer(flags)] = parts.as_slice() else { return None };
         let key = ForwardKey::from_value(key)?;
-        Some(Self { key, is_again: flags & 1 != 0, resolves: flags & 2 != 0 })
+        Some(Self { key, is_retry: flags & 1 != 0, resolves: flags & 2 != 0 })
     }
 }
 
@@ -119,28 +119,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_resolved_when_it_is_dropped_and_all_before_it_are() {
+    fn the_watermark_advances_past_consecutive_dropped_keys() {
         let ring = KeyAllocator::new(3, ReplicaState::new());
-        let (one, two, three) = (ring.draw(), ring.draw(), ring.draw());
-        assert_eq!([one.key().sequence, two.key().sequence, three.key().sequence], [0, 1, 2]);
+        let (first, two, three) = (ring.allocate(), ring.allocate(), ring.allocate());
+        assert_eq!([first.key().sequence, two.key().sequence, three.key().sequence], [0, 1, 2]);
         drop(two);
-        assert_eq!(three.key().resolved_below, 0, "the first is still in question");
-        drop(one);
+        assert_eq!(three.key().resolved_below, 0, "the first key is unresolved");
+        drop(first);
         assert_eq!(three.key().resolved_below, 2);
         ring.renew();
-        let new = ring.draw();
+        let new = ring.allocate();
         assert!(new.key().incarnation > 0 && new.key().incarnation >= three.key().incarnation);
         drop(three);
         assert_eq!(new.key().resolved_below, 0);
     }
 
     #[test]
-    fn a_note_reads_back() {
+    fn forward_metadata_round_trips() {
         let key = ForwardKey { node: 1, incarnation: 2, sequence: 3, resolved_below: 4 };
-        for (is_again, resolves) in [(false, false), (true, false), (false, true)] {
-            let note = ForwardNote { key, is_again, resolves };
-            assert_eq!(ForwardNote::from_value(&note.to_value()), Some(note));
+        for (is_retry, resolves) in [(false, false), (true, false), (false, true)] {
+            let forwarding = ForwardMetadata { key, is_retry, resolves };
+            assert_eq!(ForwardMetadata::from_value(&forwarding.to_value()), Some(forwarding));
         }
-        assert_eq!(ForwardNote::from_value(&Value::Null), None);
+        assert_eq!(ForwardMetadata::from_value(&Value::Null), None);
     }
 }

@@ -8,7 +8,7 @@
 //! | --- | --- | --- |
 //! | [`AttemptError::NotDone`] | not the leader, or unreachable | retry on the next leader until timeout |
 //! | [`AttemptError::Failed`] | no effect, but earlier attempts may have one | resolve the key, then report |
-//! | [`AttemptError::KeyStale`] | the key was rejected | allocate another if it was never used |
+//! | [`AttemptError::StaleKey`] | the key was rejected | allocate another if it was never used |
 //! | [`AttemptError::Unknown`] | the leader was lost mid-request | retry with the same key |
 //! | [`AttemptError::Final`] | not recoverable | report to the client |
 //!
@@ -30,11 +30,11 @@ use std::time::Instant;
 
 use samyama_raft::{LogIndex, MemberId};
 
-use self::key_allocator::{AllocatedKey, ForwardNote, KeyAllocator};
+use self::key_allocator::{AllocatedKey, ForwardMetadata, KeyAllocator};
 use crate::keys::{AppliedTransaction, ForwardKey, ForwardKeyStatus};
 use crate::limits::{LEADER_WAIT, RESOLVE_TIMEOUT};
 use crate::state::ReplicaState;
-use crate::writer::{JobKind, Refusal, Reply, WriterHandle};
+use crate::writer::{JobKind, Rejection, Reply, WriterHandle};
 
 pub use self::reply::{Completion, interpret};
 pub use self::transaction::{Transaction, commit, resume};
@@ -48,7 +48,7 @@ pub enum AttemptError<F> {
     /// still succeed.
     Failed(F),
     /// The key was already resolved or belongs to an earlier incarnation of this node.
-    KeyStale,
+    StaleKey,
     /// The leader was lost. The attempt may have succeeded, or may still succeed.
     Unknown,
     /// Reported to the client regardless of earlier attempts.
@@ -112,7 +112,7 @@ pub trait Leader: Sync {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Loss {
     /// The write has a key and can be retried.
-    AskAgain,
+    Retry,
     /// Nothing takes effect before COMMIT, so nothing was done.
     NotDone,
 }
@@ -123,7 +123,7 @@ pub struct Submission {
     /// Allocated when the write is first forwarded.
     key: Option<AllocatedKey>,
     /// Whether an attempt under the key may have succeeded.
-    may_be_done: bool,
+    may_have_committed: bool,
     /// The retry deadline, set by the first failed attempt.
     until: Option<Instant>,
     /// The client's deadline.
@@ -132,12 +132,12 @@ pub struct Submission {
 
 impl Submission {
     fn new(loss: Loss, deadline: Option<Instant>) -> Self {
-        Self { loss, key: None, may_be_done: false, until: None, deadline }
+        Self { loss, key: None, may_have_committed: false, until: None, deadline }
     }
 
     /// Begins an auto-commit write.
     pub fn once(deadline: Option<Instant>) -> Self {
-        Self::new(Loss::AskAgain, deadline)
+        Self::new(Loss::Retry, deadline)
     }
 
     /// Begins a statement of an explicit transaction. Nothing takes effect before COMMIT.
@@ -146,31 +146,31 @@ impl Submission {
     }
 
     /// Returns the forwarding metadata, allocating a key if needed.
-    pub fn note(&mut self, keys: &Arc<KeyAllocator>) -> ForwardNote {
-        let key = self.key.get_or_insert_with(|| keys.draw()).key();
-        ForwardNote { key, is_again: self.may_be_done, resolves: false }
+    pub fn forward_metadata(&mut self, keys: &Arc<KeyAllocator>) -> ForwardMetadata {
+        let key = self.key.get_or_insert_with(|| keys.allocate()).key();
+        ForwardMetadata { key, is_retry: self.may_have_committed, resolves: false }
     }
 
     /// Returns the forwarding metadata only if the write was forwarded before. A purely local write needs no
     /// key.
-    pub fn earlier_note(&self) -> Option<ForwardNote> {
+    pub fn retry_metadata(&self) -> Option<ForwardMetadata> {
         let key = self.key.as_ref()?.key();
-        Some(ForwardNote { key, is_again: self.may_be_done, resolves: false })
+        Some(ForwardMetadata { key, is_retry: self.may_have_committed, resolves: false })
     }
 
     /// Records a response from the leader, which resets the retry deadline.
-    pub fn answered(&mut self) {
+    pub fn record_response(&mut self) {
         self.until = None;
     }
 }
 
 /// Handles a failed attempt. Returns `Ok` when the write should be retried, and an error otherwise.
 ///
-/// `asked` is the known leader at the start of the attempt.
-pub async fn again<L: Leader>(
+/// `attempted_leader` is the known leader at the start of the attempt.
+pub async fn prepare_retry<L: Leader>(
     leader: &L,
     submission: &mut Submission,
-    asked: Option<MemberId>,
+    attempted_leader: Option<MemberId>,
     attempt_error: AttemptError<L::Failure>,
 ) -> Result<(), SubmitError<L::Failure>> {
     let host = Arc::clone(leader.replica().host());
@@ -180,7 +180,7 @@ pub async fn again<L: Leader>(
         (AttemptError::Final(failure), _) => return Err(SubmitError::Failed(failure)),
         (AttemptError::Failed(failure), _) => {
             let until = submission.until.unwrap_or(now);
-            let Some(key) = submission.key.as_ref().filter(|_| submission.may_be_done) else {
+            let Some(key) = submission.key.as_ref().filter(|_| submission.may_have_committed) else {
                 return Err(SubmitError::Failed(failure));
             };
             match resolve(leader, key, until).await {
@@ -194,24 +194,24 @@ pub async fn again<L: Leader>(
         (AttemptError::NotDone, _) | (AttemptError::Unknown, Loss::NotDone) => {
             *submission.until.get_or_insert(in_time(LEADER_WAIT))
         }
-        (AttemptError::KeyStale, _) if submission.may_be_done => return Err(SubmitError::Unknown),
-        (AttemptError::KeyStale, _) => {
+        (AttemptError::StaleKey, _) if submission.may_have_committed => return Err(SubmitError::Unknown),
+        (AttemptError::StaleKey, _) => {
             // The log has a later incarnation of this node, so the clock went backward.
             submission.key = None;
             leader.keys().renew();
             *submission.until.get_or_insert(in_time(LEADER_WAIT))
         }
-        (AttemptError::Unknown, Loss::AskAgain) => {
+        (AttemptError::Unknown, Loss::Retry) => {
             // The timeout runs from the first loss only.
-            let is_first = !std::mem::replace(&mut submission.may_be_done, true);
+            let is_first = !std::mem::replace(&mut submission.may_have_committed, true);
             let until = submission.until.filter(|_| !is_first).unwrap_or(now + RESOLVE_TIMEOUT);
             *submission.until.insert(until)
         }
     };
     if host.now() >= until {
-        return Err(if submission.may_be_done { SubmitError::Unknown } else { SubmitError::NotDone });
+        return Err(if submission.may_have_committed { SubmitError::Unknown } else { SubmitError::NotDone });
     }
-    if asked.is_none() || leader.leader() == asked {
+    if attempted_leader.is_none() || leader.leader() == attempted_leader {
         // No other leader is known yet.
         leader.leader_change().await;
     }
@@ -219,9 +219,9 @@ pub async fn again<L: Leader>(
 }
 
 /// Determines a key's outcome and prevents it from taking effect later.
-pub async fn resolve<L: Leader>(leader: &L, drawn: &AllocatedKey, until: Instant) -> Resolution {
+pub async fn resolve<L: Leader>(leader: &L, allocated: &AllocatedKey, until: Instant) -> Resolution {
     loop {
-        let key = drawn.key();
+        let key = allocated.key();
         match leader.replica().forward_key(&key) {
             ForwardKeyStatus::Applied(applied) => return Resolution::from(&applied),
             ForwardKeyStatus::Stale => return Resolution::Unknown,
@@ -238,12 +238,12 @@ pub async fn resolve<L: Leader>(leader: &L, drawn: &AllocatedKey, until: Instant
 }
 
 /// Resolves a key on the local writer. Returns None if this node is not the leader.
-pub async fn resolve_here(writer: &WriterHandle, key: ForwardKey) -> Option<Resolution> {
+pub async fn resolve_locally(writer: &WriterHandle, key: ForwardKey) -> Option<Resolution> {
     match writer.run(JobKind::Resolve { key }).await {
-        Reply::Answer(_) => Some(Resolution::Never),
+        Reply::Response(_) => Some(Resolution::Never),
         Reply::Repeated(applied) => Some(Resolution::from(&applied)),
-        Reply::Refused(Refusal::KeyStale) => Some(Resolution::Unknown),
-        Reply::Refused(_) => None,
+        Reply::Rejected(Rejection::StaleKey) => Some(Resolution::Unknown),
+        Reply::Rejected(_) => None,
     }
 }
 

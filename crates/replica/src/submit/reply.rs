@@ -4,12 +4,12 @@ use samyama_api::Failure;
 
 use super::AttemptError;
 use crate::keys::AppliedTransaction;
-use crate::writer::failures::{no_leader, of_refusal, unknown};
-use crate::writer::{Answer, Refusal, Reply};
+use crate::writer::failures::{from_rejection, no_leader, unknown};
+use crate::writer::{JobResponse, Rejection, Reply};
 
 /// A job that the writer did not reject.
 pub enum Completion {
-    Executed(Box<Answer>),
+    Executed(Box<JobResponse>),
     /// A transaction with the same key was applied earlier.
     Duplicate(AppliedTransaction),
 }
@@ -18,12 +18,12 @@ pub enum Completion {
 /// The job was rejected. Only after [`AttemptError::Unknown`] may it still commit.
 pub fn interpret(reply: Reply) -> Result<Completion, AttemptError<Failure>> {
     match reply {
-        Reply::Answer(answer) => Ok(Completion::Executed(answer)),
+        Reply::Response(response) => Ok(Completion::Executed(response)),
         Reply::Repeated(applied) => Ok(Completion::Duplicate(applied)),
-        Reply::Refused(Refusal::NotLeader) => Err(AttemptError::NotDone),
-        Reply::Refused(Refusal::KeyStale) => Err(AttemptError::KeyStale),
-        Reply::Refused(Refusal::Unknown) => Err(AttemptError::Unknown),
-        Reply::Refused(refusal) => Err(AttemptError::Failed(of_refusal(&refusal))),
+        Reply::Rejected(Rejection::NotLeader) => Err(AttemptError::NotDone),
+        Reply::Rejected(Rejection::StaleKey) => Err(AttemptError::StaleKey),
+        Reply::Rejected(Rejection::Unknown) => Err(AttemptError::Unknown),
+        Reply::Rejected(rejection) => Err(AttemptError::Failed(from_rejection(&rejection))),
     }
 }
 
@@ -32,7 +32,7 @@ impl AttemptError<Failure> {
     pub fn into_failure(self) -> Failure {
         match self {
             Self::NotDone => no_leader(),
-            Self::KeyStale => of_refusal(&Refusal::KeyStale),
+            Self::StaleKey => from_rejection(&Rejection::StaleKey),
             Self::Unknown => unknown(),
             Self::Failed(failure) | Self::Final(failure) => failure,
         }

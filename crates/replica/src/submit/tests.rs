@@ -6,7 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::*;
-use crate::limits::FORWARD_RETRY_PAUSE;
+use crate::limits::FORWARD_RETRY_DELAY;
 
 /// A cluster whose leader is always node 2. Nothing is applied on this node.
 struct Scripted {
@@ -40,7 +40,7 @@ impl Leader for Scripted {
     }
 
     async fn leader_change(&self) {
-        tokio::time::sleep(FORWARD_RETRY_PAUSE).await;
+        tokio::time::sleep(FORWARD_RETRY_DELAY).await;
     }
 
     async fn resolve(&self, _: ForwardKey) -> Option<Resolution> {
@@ -49,90 +49,91 @@ impl Leader for Scripted {
 }
 
 /// Retries a failing attempt until the policy stops. Returns the error and the elapsed time.
-async fn until_given_up(
+async fn retry_until_error(
     leader: &Scripted,
     submission: &mut Submission,
     attempt_error: impl Fn() -> AttemptError<&'static str>,
 ) -> (SubmitError<&'static str>, Duration) {
     let began = leader.replica.host().now();
     loop {
-        if let Err(given_up) = again(leader, submission, Some(2), attempt_error()).await {
-            return (given_up, leader.replica.host().now() - began);
+        if let Err(submit_error) = prepare_retry(leader, submission, Some(2), attempt_error()).await {
+            return (submit_error, leader.replica.host().now() - began);
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_that_nobody_takes_is_given_up_as_not_done() {
+async fn an_unaccepted_write_times_out_as_not_done() {
     let leader = Scripted::new([]);
     let mut submission = Submission::once(None);
-    let (given_up, after) = until_given_up(&leader, &mut submission, || AttemptError::NotDone).await;
-    assert_eq!(given_up, SubmitError::NotDone);
+    let (submit_error, after) = retry_until_error(&leader, &mut submission, || AttemptError::NotDone).await;
+    assert_eq!(submit_error, SubmitError::NotDone);
     assert!((LEADER_WAIT..LEADER_WAIT * 2).contains(&after), "{after:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_whose_leader_is_lost_is_sent_again_under_its_key() {
+async fn a_write_is_retried_with_its_key_after_failover() {
     let leader = Scripted::new([]);
     let mut submission = Submission::once(None);
-    let first = submission.note(leader.keys());
-    assert!(!first.is_again);
-    assert_eq!(again(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
-    let second = submission.note(leader.keys());
-    assert_eq!((second.key, second.is_again), (first.key, true));
-    let (given_up, after) = until_given_up(&leader, &mut submission, || AttemptError::NotDone).await;
-    assert_eq!(given_up, SubmitError::Unknown, "the lost attempt may have succeeded");
+    let first = submission.forward_metadata(leader.keys());
+    assert!(!first.is_retry);
+    assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
+    let second = submission.forward_metadata(leader.keys());
+    assert_eq!((second.key, second.is_retry), (first.key, true));
+    let (submit_error, after) = retry_until_error(&leader, &mut submission, || AttemptError::NotDone).await;
+    assert_eq!(submit_error, SubmitError::Unknown, "the lost attempt may have succeeded");
     // The timeout started at the loss, just before this measurement.
     assert!((RESOLVE_TIMEOUT - LEADER_WAIT..RESOLVE_TIMEOUT * 2).contains(&after), "{after:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failure_is_told_when_no_earlier_attempt_can_have_succeeded() {
+async fn a_failure_is_reported_if_no_earlier_attempt_succeeded() {
     let leader = Scripted::new([None, Some(Resolution::Never)]);
     let mut submission = Submission::once(None);
     let failed = || AttemptError::Failed("division by zero");
-    let told = Err(SubmitError::Failed("division by zero"));
-    assert_eq!(again(&leader, &mut submission, Some(2), failed()).await, told);
-    submission.note(leader.keys());
-    assert_eq!(again(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
-    assert_eq!(again(&leader, &mut submission, Some(2), failed()).await, told);
-    assert!(leader.resolves.lock().is_empty(), "the key is resolved before the client is told");
+    let reported = Err(SubmitError::Failed("division by zero"));
+    assert_eq!(prepare_retry(&leader, &mut submission, Some(2), failed()).await, reported);
+    submission.forward_metadata(leader.keys());
+    assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
+    assert_eq!(prepare_retry(&leader, &mut submission, Some(2), failed()).await, reported);
+    assert!(leader.resolves.lock().is_empty(), "the key is resolved before responding");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failure_is_not_told_when_an_earlier_attempt_has_succeeded() {
+async fn a_failure_is_suppressed_if_an_earlier_attempt_succeeded() {
     let leader = Scripted::new(std::iter::repeat_n(Some(Resolution::Applied(7)), 10_000));
     let mut submission = Submission::once(None);
-    submission.note(leader.keys());
-    assert_eq!(again(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
-    let (given_up, _) = until_given_up(&leader, &mut submission, || AttemptError::Failed("overloaded")).await;
-    assert_eq!(given_up, SubmitError::Unknown, "a client that hears of the failure would write again");
+    submission.forward_metadata(leader.keys());
+    assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
+    let (submit_error, _) =
+        retry_until_error(&leader, &mut submission, || AttemptError::Failed("overloaded")).await;
+    assert_eq!(submit_error, SubmitError::Unknown, "reporting the failure would cause a duplicate write");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stale_key_is_replaced_only_before_anything_was_sent_under_it() {
     let leader = Scripted::new([]);
     let mut submission = Submission::once(None);
-    let first = submission.note(leader.keys());
-    assert_eq!(again(&leader, &mut submission, Some(2), AttemptError::KeyStale).await, Ok(()));
-    let second = submission.note(leader.keys());
+    let first = submission.forward_metadata(leader.keys());
+    assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::StaleKey).await, Ok(()));
+    let second = submission.forward_metadata(leader.keys());
     assert_ne!(second.key, first.key);
-    assert_eq!(again(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
+    assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
     assert_eq!(
-        again(&leader, &mut submission, Some(2), AttemptError::KeyStale).await,
+        prepare_retry(&leader, &mut submission, Some(2), AttemptError::StaleKey).await,
         Err(SubmitError::Unknown)
     );
 }
 
 /// A transaction with scripted COMMIT outcomes.
-struct Payment {
+struct ScriptedTransaction {
     leader: Scripted,
     commits: VecDeque<Result<LogIndex, AttemptError<&'static str>>>,
     sent: Vec<ForwardKey>,
     runs: u32,
 }
 
-impl Leader for Payment {
+impl Leader for ScriptedTransaction {
     type Failure = &'static str;
 
     fn replica(&self) -> &ReplicaState {
@@ -156,13 +157,13 @@ impl Leader for Payment {
     }
 }
 
-impl Transaction for Payment {
-    async fn commit(&mut self, note: ForwardNote) -> Result<LogIndex, AttemptError<&'static str>> {
-        self.sent.push(note.key);
+impl Transaction for ScriptedTransaction {
+    async fn commit(&mut self, forwarding: ForwardMetadata) -> Result<LogIndex, AttemptError<&'static str>> {
+        self.sent.push(forwarding.key);
         self.commits.pop_front().unwrap_or(Err(AttemptError::Final("no more commits are expected")))
     }
 
-    async fn run_again(&mut self) -> Result<(), AttemptError<&'static str>> {
+    async fn replay(&mut self) -> Result<(), AttemptError<&'static str>> {
         self.runs += 1;
         Ok(())
     }
@@ -171,12 +172,17 @@ impl Transaction for Payment {
 fn payment<const N: usize>(
     commits: [Result<LogIndex, AttemptError<&'static str>>; N],
     resolves: impl IntoIterator<Item = Option<Resolution>>,
-) -> Payment {
-    Payment { leader: Scripted::new(resolves), commits: commits.into(), sent: Vec::new(), runs: 0 }
+) -> ScriptedTransaction {
+    ScriptedTransaction {
+        leader: Scripted::new(resolves),
+        commits: commits.into(),
+        sent: Vec::new(),
+        runs: 0,
+    }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_transaction_runs_again_only_if_it_was_certainly_not_committed() {
+async fn a_transaction_is_replayed_only_if_it_did_not_commit() {
     let mut lost = payment([Err(AttemptError::Unknown), Ok(9)], [Some(Resolution::Never)]);
     assert_eq!((commit(&mut lost).await, lost.runs), (Ok(9), 1));
     assert_ne!(lost.sent[0], lost.sent[1], "a key that is resolved must not be used again");
@@ -187,17 +193,17 @@ async fn a_transaction_runs_again_only_if_it_was_certainly_not_committed() {
     let mut unknown = payment([Err(AttemptError::Unknown)], []);
     assert_eq!((commit(&mut unknown).await, unknown.runs), (Err(SubmitError::Unknown), 0));
 
-    let mut refused = payment([Err(AttemptError::Failed("outdated"))], []);
-    assert_eq!((commit(&mut refused).await, refused.runs), (Err(SubmitError::Failed("outdated")), 0));
+    let mut rejected = payment([Err(AttemptError::Failed("outdated"))], []);
+    assert_eq!((commit(&mut rejected).await, rejected.runs), (Err(SubmitError::Failed("outdated")), 0));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_statement_that_the_leader_refuses_every_time_is_given_up() {
+async fn retries_of_a_rejected_statement_are_bounded() {
     let (mut payment, mut until) = (payment([], []), None);
     let began = payment.replica().host().now();
-    let attempts_max = 2 * RESOLVE_TIMEOUT.as_millis() / FORWARD_RETRY_PAUSE.as_millis();
+    let attempts_max = 2 * RESOLVE_TIMEOUT.as_millis() / FORWARD_RETRY_DELAY.as_millis();
     while resume(&mut payment, &mut until).await.is_ok() {
-        assert!(u128::from(payment.runs) < attempts_max, "the attempts have no pause or no end");
+        assert!(u128::from(payment.runs) < attempts_max, "retries must be delayed and bounded");
     }
     assert!(payment.replica().host().now() - began >= RESOLVE_TIMEOUT);
 }

@@ -9,8 +9,8 @@ use std::time::Instant;
 
 use samyama_raft::LogIndex;
 
-use super::key_allocator::ForwardNote;
-use super::{AttemptError, Leader, Resolution, Submission, SubmitError, again, resolve};
+use super::key_allocator::ForwardMetadata;
+use super::{AttemptError, Leader, Resolution, Submission, SubmitError, prepare_retry, resolve};
 use crate::limits::RESOLVE_TIMEOUT;
 
 /// An explicit transaction that is open on the leader.
@@ -18,12 +18,12 @@ pub trait Transaction: Leader + Send {
     /// Sends COMMIT. After a failure the transaction is gone.
     fn commit(
         &mut self,
-        note: ForwardNote,
+        forwarding: ForwardMetadata,
     ) -> impl Future<Output = Result<LogIndex, AttemptError<Self::Failure>>> + Send;
 
     /// Replays all statements on the current leader. Fails with [`AttemptError::Final`] if a result differs
     /// from what the client received.
-    fn run_again(&mut self) -> impl Future<Output = Result<(), AttemptError<Self::Failure>>> + Send;
+    fn replay(&mut self) -> impl Future<Output = Result<(), AttemptError<Self::Failure>>> + Send;
 }
 
 /// Commits a transaction. If the leader is lost and it definitely did not commit, replays and commits it on
@@ -31,12 +31,12 @@ pub trait Transaction: Leader + Send {
 pub async fn commit<T: Transaction>(transaction: &mut T) -> Result<LogIndex, SubmitError<T::Failure>> {
     let until = transaction.replica().host().now() + RESOLVE_TIMEOUT;
     loop {
-        let key = transaction.keys().draw();
-        let note = ForwardNote { key: key.key(), is_again: false, resolves: false };
-        match transaction.commit(note).await {
+        let key = transaction.keys().allocate();
+        let forwarding = ForwardMetadata { key: key.key(), is_retry: false, resolves: false };
+        match transaction.commit(forwarding).await {
             Ok(index) => return Ok(index),
             Err(AttemptError::NotDone) => {}
-            Err(AttemptError::KeyStale) => transaction.keys().renew(),
+            Err(AttemptError::StaleKey) => transaction.keys().renew(),
             Err(AttemptError::Failed(failure) | AttemptError::Final(failure)) => {
                 return Err(SubmitError::Failed(failure));
             }
@@ -49,7 +49,7 @@ pub async fn commit<T: Transaction>(transaction: &mut T) -> Result<LogIndex, Sub
         if transaction.replica().host().now() >= until {
             return Err(SubmitError::NotDone);
         }
-        run_again(transaction).await?;
+        replay(transaction).await?;
     }
 }
 
@@ -67,17 +67,19 @@ pub async fn resume<T: Transaction>(
         Some(until) if now >= until => return Err(SubmitError::NotDone),
         Some(_) => transaction.leader_change().await,
     }
-    run_again(transaction).await
+    replay(transaction).await
 }
 
 /// Replays a transaction after losing the leader. The caller must know that it did not commit.
-async fn run_again<T: Transaction>(transaction: &mut T) -> Result<(), SubmitError<T::Failure>> {
+async fn replay<T: Transaction>(transaction: &mut T) -> Result<(), SubmitError<T::Failure>> {
     let mut submission = Submission::uncommitted();
     loop {
-        let asked = transaction.leader();
-        match transaction.run_again().await {
+        let attempted_leader = transaction.leader();
+        match transaction.replay().await {
             Ok(()) => return Ok(()),
-            Err(attempt_error) => again(transaction, &mut submission, asked, attempt_error).await?,
+            Err(attempt_error) => {
+                prepare_retry(transaction, &mut submission, attempted_leader, attempt_error).await?
+            }
         }
     }
 }

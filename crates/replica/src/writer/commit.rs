@@ -6,7 +6,7 @@ use super::core::Core;
 use super::epoch::{OpenEpoch, Waiter, keyed};
 use super::head::HeadError;
 use super::history::Effects;
-use super::job::{Job, JobKind, Refusal, refuse};
+use super::job::{Job, JobKind, Rejection, reject};
 use super::keys::KeyStatus;
 use super::locks::LockRequest;
 use super::transaction::Transaction;
@@ -21,21 +21,22 @@ impl OpenEpoch {
         transaction: &Transaction,
         keys: &TransactionKeys,
         replica: &ReplicaState,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         self.check_open(transaction)?;
         match self.keys.status(keys, replica) {
             KeyStatus::New if replica.is_read_only() && !transaction.effects.is_empty() => {
-                Err(Refusal::ReadOnly)
+                Err(Rejection::ReadOnly)
             }
             KeyStatus::New => {
                 let mut all = transaction.authorizations.iter();
-                all.try_for_each(|one| one.check(Some(self.head.draft()))).map_err(Refusal::Failed)
+                all.try_for_each(|authorization| authorization.check(Some(self.head.draft())))
+                    .map_err(Rejection::Failed)
             }
             // A client retry receives the result of the transaction that holds the key.
-            KeyStatus::OnHead | KeyStatus::Applied(_) => Err(Refusal::Outdated(
+            KeyStatus::OnHead | KeyStatus::Applied(_) => Err(Rejection::Outdated(
                 "a concurrent transaction committed with the same key; this one was not committed".into(),
             )),
-            KeyStatus::Refused(refusal) => Err(refusal),
+            KeyStatus::Rejected(rejection) => Err(rejection),
         }
     }
 }
@@ -43,17 +44,17 @@ impl OpenEpoch {
 impl Core {
     /// Commits an explicit transaction.
     pub(super) fn commit(&mut self, mut job: Job) {
-        let Some(open) = &mut self.open else { return refuse(job, Refusal::LostBase) };
+        let Some(open) = &mut self.open else { return reject(job, Rejection::LostBase) };
         let JobKind::Commit { transaction, forward } = &mut job.kind else { return };
         let (id, keys) =
             (job.id, TransactionKeys { forward: *forward, client: transaction.client_key.clone() });
-        if let Err(refusal) = open.check_commit(transaction, &keys, &self.replica) {
-            return self.give_up(job, refusal);
+        if let Err(rejection) = open.check_commit(transaction, &keys, &self.replica) {
+            return self.abort_job(job, rejection);
         }
         if let Some(error) = transaction.rebuild_error.take() {
-            return self.give_up(job, Refusal::Failed(error));
+            return self.abort_job(job, Rejection::Failed(error));
         }
-        open.keys.note_running(keys.forward, &transaction.is_expired);
+        open.keys.track_running(keys.forward, &transaction.is_expired);
         if !transaction.effects.is_empty() {
             if open.needs_checkpoint(transaction, &ReadSet::default())
                 || transaction.changes.is_none() && transaction.effects.len() > LIGHT_EFFECTS_MAX
@@ -61,8 +62,8 @@ impl Core {
                 return self.preparing.push(job);
             }
             if let Err(cause) = open.validate(transaction, &transaction.reads, &transaction.effects) {
-                let refusal = self.record_abort(transaction, &cause);
-                return self.give_up(job, refusal);
+                let rejection = self.record_abort(transaction, &cause);
+                return self.abort_job(job, rejection);
             }
         }
         if !transaction.effects.is_empty() && open.locks.has_others(id) {
@@ -81,12 +82,12 @@ impl Core {
                 return self.wait(job, wait);
             }
         }
-        if transaction.rebases == 0 && !job.attempts.has_asked_to_merge {
+        if transaction.rebases == 0 && !job.attempts.is_merge_queued {
             open.contention.review(transaction, self.host.now());
         }
         if transaction.effects.is_empty() && !transaction.takes_key {
             let result = WriteResult { builds: transaction.builds.clone(), ..WriteResult::default() };
-            open.answer(Waiter::new(job, Ok(result)));
+            open.respond(Waiter::new(job, Ok(result)));
             return self.end(id);
         }
         transaction.adopt_tokens(open.head.draft());
@@ -102,11 +103,11 @@ impl Core {
             ..WriteResult::default()
         };
         let effects: Effects = std::mem::take(&mut transaction.effects).into();
-        let answers = transaction.answers.as_slice().into();
-        let keyed = (!keys.is_empty()).then(|| open.keys.keyed(keys, answers, &*self.host));
+        let stored_results = transaction.stored_results.as_slice().into();
+        let keyed = (!keys.is_empty()).then(|| open.keys.keyed(keys, stored_results, &*self.host));
         match open.merge(&mut job.attempts, path, transaction, &effects, keyed.as_ref()) {
             Ok(number) => open.committed(job, result, number, &effects, keyed),
-            Err(error) => refuse(job, Refusal::from_head(&error)),
+            Err(error) => reject(job, Rejection::from_head(&error)),
         }
         self.end(id);
     }
@@ -124,9 +125,9 @@ impl Core {
             // Another transaction has claimed the key. The rerun receives that transaction's result.
             self.requeue(job);
         } else if result.effects.is_empty() && !statement.takes_key {
-            open.answer(Waiter::new(job, Ok(result)));
+            open.respond(Waiter::new(job, Ok(result)));
         } else if self.replica.is_read_only() {
-            refuse(job, Refusal::ReadOnly);
+            reject(job, Rejection::ReadOnly);
         } else {
             transaction.changes_bytes = result.effects_bytes;
             transaction.builds.append(&mut result.builds);
@@ -137,13 +138,13 @@ impl Core {
                     return self.defer(job, &deferral);
                 }
             };
-            self.replica.note_allocated(result.added_bytes());
+            self.replica.record_allocation(result.added_bytes());
             result.builds.clone_from(&transaction.builds);
             let effects: Effects = std::mem::take(&mut result.effects).into();
             let keyed = keyed(&open.keys, statement, &result, &*self.host);
             match open.merge(&mut job.attempts, path, &transaction, &effects, keyed.as_ref()) {
                 Ok(number) => open.committed(job, result, number, &effects, keyed),
-                Err(error @ HeadError::TooLarge(_)) => refuse(job, Refusal::from_head(&error)),
+                Err(error @ HeadError::TooLarge(_)) => reject(job, Rejection::from_head(&error)),
                 // A unique key was taken or a new constraint violated meanwhile, which the next run reports.
                 Err(HeadError::Apply(_)) => return self.rerun(job, transaction),
             }

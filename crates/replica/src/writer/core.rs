@@ -15,7 +15,7 @@ use super::Bounds;
 use super::epoch::{OpenEpoch, PendingActions, Waiter, keyed};
 use super::head::Head;
 use super::history::Effects;
-use super::job::{Job, JobKind, Refusal, refuse};
+use super::job::{Job, JobKind, Rejection, reject};
 use super::locks::LockRequest;
 use super::metrics::WriterMetrics;
 use crate::engine::{self, RunOn, Statement, WriteResult};
@@ -44,7 +44,7 @@ pub struct Core {
     next_transaction: u64,
     /// Ids below these were allocated in earlier epochs. They are not reused even if their transaction was
     /// lost, because a projection may still refer to them.
-    given_ids: (NodeId, RelationshipId),
+    allocated_ids: (NodeId, RelationshipId),
 }
 
 impl Core {
@@ -60,7 +60,7 @@ impl Core {
             must_yield: false,
             next_generation: 1,
             next_transaction: 1,
-            given_ids: (NodeId(0), RelationshipId(0)),
+            allocated_ids: (NodeId(0), RelationshipId(0)),
         }
     }
 
@@ -69,7 +69,7 @@ impl Core {
         assert!(self.open.is_none(), "the writer is already opening");
         let mut head = Head::new(epoch, &published.view, Arc::clone(&self.replica));
         head.reserve(NodeId(bounds.entity_id_min), RelationshipId(bounds.entity_id_min));
-        head.reserve(self.given_ids.0, self.given_ids.1);
+        head.reserve(self.allocated_ids.0, self.allocated_ids.1);
         self.open = Some(OpenEpoch::new(head, self.next_generation, bounds.retained_bytes_max, bounds.locks));
         self.next_generation += 1;
     }
@@ -79,13 +79,13 @@ impl Core {
     pub fn close(&mut self) {
         let Some(mut open) = self.open.take() else { return };
         self.replica.clear_prepared();
-        self.given_ids = open.head.reserved();
+        self.allocated_ids = open.head.reserved();
         let woken = std::mem::take(&mut self.woken).into_iter();
         let parked: Vec<Job> =
             woken.chain(open.merges.waiting).chain(open.locks.unpark(|_, _| true)).collect();
         let waiting = open.waiters.into_iter().chain(open.dependents);
-        let again: Vec<Job> = waiting.filter_map(Waiter::into_job).chain(parked).collect();
-        for job in again.into_iter().rev() {
+        let retries: Vec<Job> = waiting.filter_map(Waiter::into_job).chain(parked).collect();
+        for job in retries.into_iter().rev() {
             self.requeue(job);
         }
     }
@@ -98,7 +98,7 @@ impl Core {
     }
 
     /// Requeues a job once the entry it was waiting for is applied.
-    pub fn again(&mut self, waiter: Waiter) {
+    pub fn retry(&mut self, waiter: Waiter) {
         if let Some(job) = waiter.into_job() {
             self.queue.push_front(job);
         }
@@ -107,8 +107,8 @@ impl Core {
     /// Requeues a job at the front. A pipelined job is rejected instead, because its predecessor might not be
     /// rerun; its session resubmits it.
     pub(super) fn requeue(&mut self, job: Job) {
-        if job.is_behind {
-            refuse(job, Refusal::Behind);
+        if job.is_pipelined {
+            reject(job, Rejection::Skipped);
         } else {
             self.queue.push_front(job);
         }
@@ -117,7 +117,7 @@ impl Core {
     /// Adds a job to the queue, or rejects it if the queue is full.
     pub fn push(&mut self, mut job: Job) {
         if self.queue.len() >= WRITER_QUEUE_MAX {
-            return self.give_up(job, Refusal::Overloaded);
+            return self.abort_job(job, Rejection::Overloaded);
         }
         if let Some(open) = &mut self.open {
             open.locks.mark_active(&mut job);
@@ -165,17 +165,17 @@ impl Core {
     /// They share an entry, so they take effect atomically. Once the entry is full or the time slice expires,
     /// the rest are rejected and must be resubmitted.
     fn run(&mut self, mut job: Job, todo: &mut PendingActions) {
-        let mut behind = std::mem::take(&mut job.behind);
-        let before = self.open.as_ref().filter(|_| !behind.is_empty()).map(OpenEpoch::waiting);
+        let mut successors = std::mem::take(&mut job.successors);
+        let before = self.open.as_ref().filter(|_| !successors.is_empty()).map(OpenEpoch::waiting);
         let slice = TimeSlice::start();
         let mut result = self.run_one(job, todo);
-        while let Some(next) = behind.pop_front() {
-            let has_room = |open: &OpenEpoch| open.head.batch_bytes() < ENTRY_BYTES_TARGET;
-            if result && !slice.is_over() && self.open.as_ref().is_some_and(has_room) {
+        while let Some(next) = successors.pop_front() {
+            let has_capacity = |open: &OpenEpoch| open.head.batch_bytes() < ENTRY_BYTES_TARGET;
+            if result && !slice.is_over() && self.open.as_ref().is_some_and(has_capacity) {
                 result = self.run_one(next, todo);
             } else {
                 result = false;
-                refuse(next, Refusal::Behind);
+                reject(next, Rejection::Skipped);
             }
         }
         if let (Some(open), Some(before)) = (&mut self.open, before) {
@@ -185,8 +185,8 @@ impl Core {
 
     /// Runs one job. Returns true if it completed on the head and only awaits replication.
     fn run_one(&mut self, mut job: Job, todo: &mut PendingActions) -> bool {
-        if let Some(refusal) = over(&job, &*self.host) {
-            self.give_up(job, refusal);
+        if let Some(rejection) = abort_reason(&job, &*self.host) {
+            self.abort_job(job, rejection);
             return false;
         }
         if job.id == 0 {
@@ -240,11 +240,11 @@ impl Core {
             return false;
         };
         if self.replica.is_read_only() {
-            self.give_up(job, Refusal::ReadOnly);
+            self.abort_job(job, Rejection::ReadOnly);
             return false;
         }
         if job.attempts.is_long || has_many_rows(&statement) {
-            open.keys.note_running(statement.keys.forward, &statement);
+            open.keys.track_running(statement.keys.forward, &statement);
             let transaction = open.begin(job.id, None);
             open.history.set_base(transaction.id, transaction.base());
             self.move_to_pool(job, statement, transaction, todo);
@@ -260,17 +260,17 @@ impl Core {
         let is_done = match outcome {
             Ok(mut result) if let Some((wait, changes)) = blocker => {
                 open.head.rollback(mark);
-                open.keys.note_running(statement.keys.forward, &statement);
-                self.keep_place(&mut job, &mut result, changes, &wait);
+                open.keys.track_running(statement.keys.forward, &statement);
+                self.reserve_queue_position(&mut job, &mut result, changes, &wait);
                 self.wait(job, wait);
                 return false;
             }
             Ok(result) if result.effects.is_empty() && !statement.takes_key => {
-                open.answer(Waiter::new(job, Ok(result)));
+                open.respond(Waiter::new(job, Ok(result)));
                 true
             }
             Ok(mut result) => {
-                self.replica.note_allocated(result.added_bytes());
+                self.replica.record_allocation(result.added_bytes());
                 let effects: Effects = std::mem::take(&mut result.effects).into();
                 let keyed = keyed(&open.keys, &statement, &result, &*self.host);
                 let origin = statement.origin_with(&result.metadata);
@@ -284,7 +284,7 @@ impl Core {
                     job.attempts.is_long = true;
                     return self.write(job, todo);
                 }
-                open.answer(Waiter::new(job, Err(failed.error)));
+                open.respond(Waiter::new(job, Err(failed.error)));
                 false
             }
         };
@@ -302,38 +302,38 @@ impl Core {
         let effects = Effects::default();
         match open.head.apply(Arc::clone(&effects), Some(&keyed), &Origin::default()) {
             Ok(number) => open.committed(job, WriteResult::default(), number, &effects, Some(keyed)),
-            Err(error) => refuse(job, Refusal::from_head(&error)),
+            Err(error) => reject(job, Rejection::from_head(&error)),
         }
     }
 
     /// Ends a committed or aborted transaction, releasing its locks and waking their waiters.
     pub fn end(&mut self, transaction: u64) {
         let Some(open) = &mut self.open else { return };
-        open.history.forget(transaction);
+        open.history.unregister(transaction);
         self.woken.extend(open.locks.release(transaction));
     }
 
     /// Rejects queued jobs that timed out, were abandoned or waited too long.
     fn drop_overdue(&mut self, now: Instant) {
-        let mut refused = Vec::new();
+        let mut rejected = Vec::new();
         for mut job in std::mem::take(&mut self.queue) {
             let since = *job.queued_since.get_or_insert(now);
-            let refusal = over(&job, &*self.host);
+            let rejection = abort_reason(&job, &*self.host);
             let has_turn_left = now.saturating_duration_since(since) < WRITER_WAIT_MAX;
-            match refusal.or((!has_turn_left).then_some(Refusal::NoTurn)) {
+            match rejection.or((!has_turn_left).then_some(Rejection::QueueTimeout)) {
                 None => self.queue.push_back(job),
-                Some(refusal) => refused.push((job, refusal)),
+                Some(rejection) => rejected.push((job, rejection)),
             }
         }
-        for (job, refusal) in refused {
-            self.give_up(job, refusal);
+        for (job, rejection) in rejected {
+            self.abort_job(job, rejection);
         }
     }
 
     /// Rejects a job and ends its transaction, if it has one.
-    pub(super) fn give_up(&mut self, job: Job, refusal: Refusal) {
+    pub(super) fn abort_job(&mut self, job: Job, rejection: Rejection) {
         self.end(job.id);
-        refuse(job, refusal);
+        reject(job, rejection);
     }
 
     /// Expires locks and drops overdue or abandoned jobs.
@@ -341,12 +341,12 @@ impl Core {
         self.drop_overdue(now);
         self.expire_locks(now);
         let Some(open) = &mut self.open else { return };
-        let is_over = |job: &Job| over(job, &*self.host).is_some();
+        let is_over = |job: &Job| abort_reason(job, &*self.host).is_some();
         let (ended, waiting) = open.merges.waiting.drain(..).partition(is_over);
         open.merges.waiting = waiting;
         for job in open.locks.unpark(|_, job| is_over(job)).into_iter().chain(ended) {
-            let refusal = over(&job, &*self.host).unwrap_or(Refusal::Cancelled);
-            self.give_up(job, refusal);
+            let rejection = abort_reason(&job, &*self.host).unwrap_or(Rejection::Cancelled);
+            self.abort_job(job, rejection);
         }
     }
 }
@@ -360,19 +360,19 @@ pub(super) fn has_many_rows(statement: &Statement) -> bool {
 }
 
 /// Returns the reason to abort a job, if any.
-pub(super) fn over(job: &Job, host: &dyn Host) -> Option<Refusal> {
+pub(super) fn abort_reason(job: &Job, host: &dyn Host) -> Option<Rejection> {
     if job.reply.is_closed() {
-        return Some(Refusal::Cancelled);
+        return Some(Rejection::Cancelled);
     }
     if job.attempts.is_expired.as_ref().is_some_and(|flag| flag.load(Ordering::Relaxed)) {
-        return Some(Refusal::IdleTimeout);
+        return Some(Rejection::IdleTimeout);
     }
     let (cancel, deadline) = match job.statement() {
         Some(statement) => (&statement.cancel, statement.deadline),
         None => job.transaction()?.interrupts.as_ref().map(|(cancel, deadline)| (cancel, *deadline))?,
     };
     if cancel.is_raised() {
-        return Some(Refusal::Cancelled);
+        return Some(Rejection::Cancelled);
     }
-    deadline.is_some_and(|deadline| deadline <= host.now()).then_some(Refusal::TimedOut)
+    deadline.is_some_and(|deadline| deadline <= host.now()).then_some(Rejection::TimedOut)
 }

@@ -9,17 +9,17 @@ use samyama_graph::{Draft, Effect};
 use super::contention::Contention;
 use super::head::{Head, HeadError, Mark};
 use super::history::{Effects, History};
-use super::job::{Job, JobKind, Refusal, Reply, refuse, send};
+use super::job::{Job, JobKind, Rejection, Reply, reject, send};
 use super::keys::{KeyStatus, KeysOnHead};
 use super::locks::{HeldChanges, LockSettings, Locks};
 use super::merge::MergeQueue;
 use super::transaction::Transaction;
-use crate::answer;
 use crate::engine::{Statement, WriteContext, WriteResult, effects_bytes};
 use crate::history::record::Origin;
 use crate::host::Host;
 use crate::keys::{Keyed, TransactionKeys};
 use crate::state::ReplicaState;
+use crate::stored_results;
 
 /// An executed job awaiting replication. It gets its response once everything its result depends on is
 /// applied.
@@ -48,11 +48,11 @@ pub(super) struct Waiting {
 
 impl Waiter {
     pub fn new(job: Job, outcome: Result<WriteResult, ExecError>) -> Self {
-        Self { outcome: Some(outcome), ..Self::again(job) }
+        Self { outcome: Some(outcome), ..Self::retry(job) }
     }
 
     /// Makes a job wait until another transaction with its key is applied.
-    fn again(job: Job) -> Self {
+    fn retry(job: Job) -> Self {
         Self {
             job,
             outcome: None,
@@ -68,18 +68,18 @@ impl Waiter {
     pub fn into_job(self) -> Option<Job> {
         let Waiter { mut job, outcome, transaction, .. } = self;
         job.reply.is_proposed = false;
-        if job.is_behind {
+        if job.is_pipelined {
             // Its session resubmits it after its predecessors complete.
-            refuse(job, Refusal::Behind);
+            reject(job, Rejection::Skipped);
             return None;
         }
         let seen = match &job.kind {
             JobKind::Write { .. } | JobKind::Resolve { .. } => false,
-            JobKind::Step { .. } => outcome.is_some() && transaction.is_none_or(|t| t.answered > 1),
+            JobKind::Step { .. } => outcome.is_some() && transaction.is_none_or(|t| t.results_returned > 1),
             JobKind::Commit { .. } => true,
         };
         if seen {
-            refuse(job, Refusal::LostBase);
+            reject(job, Rejection::LostBase);
             return None;
         }
         Some(job)
@@ -91,15 +91,15 @@ impl Waiter {
 /// Any job in the pending entry may have caused the panic. Each gets one retry and is rejected after a second
 /// panic, so that no statement can stall the writer.
 pub(super) fn after_panic(waiters: Vec<Waiter>, id: PanicId) -> Vec<Waiter> {
-    let mut again = Vec::with_capacity(waiters.len());
+    let mut retries = Vec::with_capacity(waiters.len());
     for mut waiter in waiters {
         if std::mem::replace(&mut waiter.job.is_suspect, true) {
-            refuse(waiter.job, Refusal::Panicked(id));
+            reject(waiter.job, Rejection::Panicked(id));
         } else {
-            again.push(waiter);
+            retries.push(waiter);
         }
     }
-    again
+    retries
 }
 
 /// A statement that has to run on the pool.
@@ -170,7 +170,7 @@ impl OpenEpoch {
     }
 
     /// Defers a job's response until everything it may have read is applied.
-    pub(super) fn answer(&mut self, waiter: Waiter) {
+    pub(super) fn respond(&mut self, waiter: Waiter) {
         if self.head.batch_is_empty() { self.dependents.push(waiter) } else { self.waiters.push(waiter) }
     }
 
@@ -194,9 +194,9 @@ impl OpenEpoch {
     pub(super) fn admit(&mut self, job: Job, keys: &TransactionKeys, replica: &ReplicaState) -> Option<Job> {
         match self.keys.status(keys, replica) {
             KeyStatus::New => return Some(job),
-            KeyStatus::OnHead => self.answer(Waiter::again(job)),
+            KeyStatus::OnHead => self.respond(Waiter::retry(job)),
             KeyStatus::Applied(applied) => send(job.reply, Reply::Repeated(applied)),
-            KeyStatus::Refused(refusal) => refuse(job, refusal),
+            KeyStatus::Rejected(rejection) => reject(job, rejection),
         }
         None
     }
@@ -218,7 +218,7 @@ impl OpenEpoch {
                 true
             }
             Err(error) => {
-                refuse(job, Refusal::from_head(&error));
+                reject(job, Rejection::from_head(&error));
                 false
             }
         }
@@ -233,11 +233,11 @@ impl OpenEpoch {
         effects: &Effects,
         keyed: Option<Keyed>,
     ) {
-        self.history.forget(job.id);
+        self.history.unregister(job.id);
         self.history.push(number, effects, result.effects_bytes, result.changes.take());
         let mut keys = TransactionKeys::default();
         if let Some(keyed) = keyed {
-            self.keys.add(&keyed.keys, keyed.answers.len());
+            self.keys.add(&keyed.keys, keyed.stored_results.len());
             keys = keyed.keys;
         }
         let (outcome, number) = (Some(Ok(result)), Some(number));
@@ -267,7 +267,7 @@ pub(super) fn keyed(
     if keys.is_empty() {
         return None;
     }
-    let mut answers = Vec::new();
-    answer::record(statement.digest, statement.answer_scope(), result, &mut answers);
-    Some(on_head.keyed(keys, answers.into(), host))
+    let mut stored_results = Vec::new();
+    stored_results::record(statement.digest, statement.replay_scope(), result, &mut stored_results);
+    Some(on_head.keyed(keys, stored_results.into(), host))
 }

@@ -4,58 +4,58 @@
 use samyama_api::{Failure, codes, gql};
 use samyama_base::panics::PanicId;
 
-use super::Refusal;
+use super::Rejection;
 use crate::engine::contained::unchanged_message;
 use crate::limits::CLIENT_KEY_AGE_MS_MIN;
 
-pub fn of_refusal(refusal: &Refusal) -> Failure {
-    match refusal {
-        Refusal::NotLeader | Refusal::Behind => no_leader(),
-        Refusal::LostBase => Failure::new(
+pub fn from_rejection(rejection: &Rejection) -> Failure {
+    match rejection {
+        Rejection::NotLeader | Rejection::Skipped => no_leader(),
+        Rejection::LostBase => Failure::new(
             codes::LEASE_EXPIRED,
             gql::CONFLICT,
             "Run the transaction again: leadership changed while it was open; nothing was committed.",
         ),
-        Refusal::Outdated(why) => {
-            Failure::new(codes::OUTDATED, gql::CONFLICT, format!("Run the transaction again: {why}."))
+        Rejection::Outdated(reason) => {
+            Failure::new(codes::OUTDATED, gql::CONFLICT, format!("Run the transaction again: {reason}."))
         }
-        Refusal::Deadlock => Failure::new(
+        Rejection::Deadlock => Failure::new(
             codes::DEADLOCK_DETECTED,
             gql::DEADLOCK_DETECTED,
             "Deadlock detected. This transaction was rolled back so that the others can continue. Run it again.",
         ),
-        Refusal::LockTimeout => Failure::new(
+        Rejection::LockTimeout => Failure::new(
             codes::LOCK_ACQUISITION_TIMEOUT,
             gql::CONFLICT,
             "The transaction waited longer than limits.lock_timeout_ms for a lock and was rolled back. SHOW TRANSACTIONS on the \
              leader shows which transaction blocks others.",
         ),
-        Refusal::IdleTimeout => Failure::new(
+        Rejection::IdleTimeout => Failure::new(
             codes::OUTDATED,
             gql::CONFLICT,
             "The transaction was rolled back, because it reached limits.idle_in_transaction_timeout_ms while \
              another one waited for its locks. Run it again, and do slow work outside of transactions.",
         ),
-        Refusal::Failed(error) => Failure::new(error.code, error.gql_status, error.message.clone()),
-        Refusal::TimedOut => timed_out_waiting(),
-        Refusal::Cancelled => Failure::terminated(),
-        Refusal::Overloaded => Failure::new(
+        Rejection::Failed(error) => Failure::new(error.code, error.gql_status, error.message.clone()),
+        Rejection::TimedOut => timed_out_waiting(),
+        Rejection::Cancelled => Failure::terminated(),
+        Rejection::Overloaded => Failure::new(
             codes::NO_THREADS_AVAILABLE,
             gql::LIMIT_REACHED,
             "The write queue is full. Nothing was committed; retry later.",
         ),
-        Refusal::NoTurn => Failure::new(
+        Rejection::QueueTimeout => Failure::new(
             codes::NO_THREADS_AVAILABLE,
             gql::LIMIT_REACHED,
             "The statement waited too long in the write queue: the leader is overloaded, or its uncommitted entries have \
              reached limits.uncommitted_bytes_max. Nothing was committed.",
         ),
-        Refusal::KeyStale => Failure::new(
+        Rejection::StaleKey => Failure::new(
             codes::KEY_OUTDATED,
             gql::NOT_THE_LEADER,
             "The forwarding key was already resolved, or belongs to a process that has exited. Nothing was done.",
         ),
-        Refusal::KeysFull => Failure::new(
+        Rejection::KeysFull => Failure::new(
             codes::NO_THREADS_AVAILABLE,
             gql::LIMIT_REACHED,
             format!(
@@ -64,17 +64,17 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
                 CLIENT_KEY_AGE_MS_MIN / 1_000
             ),
         ),
-        Refusal::TooLarge { what } => Failure::new(
+        Rejection::TooLarge { message } => Failure::new(
             codes::TRANSACTION_OUT_OF_MEMORY_ERROR,
             gql::LIMIT_REACHED,
-            format!("The transaction is too large: {what}. Split it."),
+            format!("The transaction is too large: {message}. Split it."),
         ),
-        Refusal::NoRoom(why) => {
-            Failure::new(codes::UNAVAILABLE, gql::LIMIT_REACHED, format!("Nothing was done: {why}."))
+        Rejection::NoSpace(reason) => {
+            Failure::new(codes::UNAVAILABLE, gql::LIMIT_REACHED, format!("Nothing was done: {reason}."))
         }
-        Refusal::ReadOnly => read_only_database(None),
-        Refusal::Panicked(id) => panicked(*id),
-        Refusal::Unknown => unknown(),
+        Rejection::ReadOnly => read_only_database(None),
+        Rejection::Panicked(id) => panicked(*id),
+        Rejection::Unknown => unknown(),
     }
 }
 

@@ -56,7 +56,7 @@ impl History {
     }
 
     /// Unregisters a finished transaction.
-    pub fn forget(&mut self, transaction: u64) {
+    pub fn unregister(&mut self, transaction: u64) {
         if self.bases.remove(&transaction).is_some() {
             self.trim();
         }

@@ -37,11 +37,11 @@ enum EntryState {
     /// The outarrived has not come yet.
     Awaited,
     /// The entry timed out. It has no waiters, but its outcome is still pending.
-    GivenUp,
+    TimedOut,
     /// The outcome is known, but earlier entries are unresolved.
     Arrived(Outcome),
     /// The entry was rejected and its jobs were handled.
-    Refused,
+    Rejected,
 }
 
 pub struct InFlight {
@@ -120,7 +120,7 @@ impl InFlight {
     }
 
     /// Records an outcome. For a rejection, returns the entry's epoch, its waiters and the reason.
-    pub fn note(
+    pub fn record(
         &mut self,
         (number, outcome): Arrival,
         now: Instant,
@@ -133,7 +133,7 @@ impl InFlight {
                 | ProposeError::NoSpace(_)
                 | ProposeError::Panicked(_)),
             ) => {
-                entry.state = EntryState::Refused;
+                entry.state = EntryState::Rejected;
                 Some((entry.header.epoch, std::mem::take(&mut entry.waiters), error))
             }
             outcome => {
@@ -147,8 +147,8 @@ impl InFlight {
     /// Removes and returns the oldest entry if its outcome is known. Skips and removes rejected entries.
     pub fn resolved(&mut self) -> Option<(InFlightEntry, Outcome)> {
         while let Some(mut entry) = self.entries.pop_front() {
-            match std::mem::replace(&mut entry.state, EntryState::Refused) {
-                state @ (EntryState::Awaited | EntryState::GivenUp) => {
+            match std::mem::replace(&mut entry.state, EntryState::Rejected) {
+                state @ (EntryState::Awaited | EntryState::TimedOut) => {
                     entry.state = state;
                     self.entries.push_front(entry);
                     return None;
@@ -157,7 +157,7 @@ impl InFlight {
                     self.leave(&entry);
                     return Some((entry, outcome));
                 }
-                EntryState::Refused => self.leave(&entry),
+                EntryState::Rejected => self.leave(&entry),
             }
         }
         None
@@ -181,7 +181,7 @@ impl InFlight {
         let mut overdue = Vec::new();
         for entry in &mut self.entries {
             if matches!(entry.state, EntryState::Awaited) && self.awake - entry.since >= limit {
-                entry.state = EntryState::GivenUp;
+                entry.state = EntryState::TimedOut;
                 overdue.push((entry.header, std::mem::take(&mut entry.waiters)));
             }
         }

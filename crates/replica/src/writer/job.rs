@@ -12,7 +12,7 @@ use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::oneshot;
 
 use super::head::HeadError;
-use super::transaction::{Transaction, why_inapplicable};
+use super::transaction::{Transaction, describe_apply_error};
 use crate::engine::{Statement, TransactionListing, WriteResult};
 use crate::keys::{AppliedTransaction, ForwardKey};
 
@@ -42,7 +42,7 @@ pub(super) struct AttemptState {
     /// Constraint validations from the last run, which the next run continues incrementally.
     pub validations: Vec<Arc<SchemaBuild>>,
     /// See [`MergeQueue`](super::merge::MergeQueue).
-    pub has_asked_to_merge: bool,
+    pub is_merge_queued: bool,
     pub merge_turn: Option<Arc<()>>,
     /// See [`ReplicaState::announce`](crate::state::ReplicaState::announce).
     pub upcoming: Option<Arc<View>>,
@@ -98,8 +98,9 @@ impl Drop for Requester {
         if let Some(sender) = self.sender.take()
             && std::thread::panicking()
         {
-            let refusal = if self.is_proposed { Refusal::Unknown } else { Refusal::Panicked(panics::last()) };
-            drop(sender.send(Reply::Refused(refusal)));
+            let rejection =
+                if self.is_proposed { Rejection::Unknown } else { Rejection::Panicked(panics::last()) };
+            drop(sender.send(Reply::Rejected(rejection)));
         }
     }
 }
@@ -121,16 +122,16 @@ pub struct Job {
     /// When a tick first saw it in the queue.
     pub(super) queued_since: Option<Instant>,
     /// Pipelined jobs that follow it in the same entry. They are rejected unless it completes.
-    pub(super) behind: VecDeque<Job>,
+    pub(super) successors: VecDeque<Job>,
     /// Whether it was pipelined after another job. The writer never reruns such a job, because its
     /// predecessor might not be rerun.
-    pub(super) is_behind: bool,
+    pub(super) is_pipelined: bool,
 }
 
 impl Job {
     pub fn new(kind: JobKind) -> (Self, oneshot::Receiver<Reply>) {
         let (reply, receiver) = oneshot::channel();
-        let (id, reply, behind) =
+        let (id, reply, successors) =
             (kind.transaction().map_or(0, Transaction::id), Requester::new(reply), VecDeque::new());
         let job = Self {
             kind,
@@ -140,8 +141,8 @@ impl Job {
             attempts: AttemptState::default(),
             waits_since: None,
             queued_since: None,
-            behind,
-            is_behind: false,
+            successors,
+            is_pipelined: false,
         };
         (job, receiver)
     }
@@ -153,8 +154,8 @@ impl Job {
         let (mut first, receiver) = jobs.next()?;
         let mut receivers = VecDeque::from([receiver]);
         for (mut job, receiver) in jobs {
-            job.is_behind = true;
-            first.behind.push_back(job);
+            job.is_pipelined = true;
+            first.successors.push_back(job);
             receivers.push_back(receiver);
         }
         Some((first, receivers))
@@ -224,7 +225,7 @@ impl JobKind {
 }
 
 /// A statement result whose dependencies are all applied.
-pub struct Answer {
+pub struct JobResponse {
     pub outcome: Result<WriteResult, ExecError>,
     /// The log index at which its effects were applied, or that its result is based on.
     pub index: LogIndex,
@@ -239,7 +240,7 @@ pub struct Answer {
 
 /// Why a job was rejected. Every variant except `Unknown` guarantees that it did not and will not commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum Rejection {
     /// This node is not the leader.
     NotLeader,
     /// Leadership changed after the transaction began, so its base snapshot may be invalid.
@@ -258,50 +259,50 @@ pub enum Refusal {
     /// The queue is full.
     Overloaded,
     /// The job waited too long in the queue.
-    NoTurn,
+    QueueTimeout,
     /// The forwarding key belongs to a process that no longer runs, or was resolved or dropped. Nothing may take
     /// effect under such a key.
-    KeyStale,
+    StaleKey,
     /// The idempotency key table is full and no key is old enough to evict.
     KeysFull,
     TooLarge {
-        what: String,
+        message: String,
     },
     /// The disk is full. The string describes the remedy.
-    NoRoom(Arc<str>),
+    NoSpace(Arc<str>),
     /// The user lost privileges that the transaction ran with, or its draft could not be rebuilt.
     Failed(ExecError),
     /// An administrator has made the database read-only.
     ReadOnly,
     /// The preceding pipelined job did not complete or must be rerun. This job has no effect.
-    Behind,
+    Skipped,
     /// The writer or the statement panicked. The server log has details under this id.
     Panicked(PanicId),
     /// It was proposed, and its outcome could not be determined in time.
     Unknown,
 }
 
-impl Refusal {
+impl Rejection {
     pub(super) fn from_head(error: &HeadError) -> Self {
         match error {
-            HeadError::TooLarge(_) => Refusal::TooLarge { what: error.to_string() },
-            HeadError::Apply(error) => Refusal::Outdated(why_inapplicable(error)),
+            HeadError::TooLarge(_) => Rejection::TooLarge { message: error.to_string() },
+            HeadError::Apply(error) => Rejection::Outdated(describe_apply_error(error)),
         }
     }
 }
 
 pub enum Reply {
-    Answer(Box<Answer>),
+    Response(Box<JobResponse>),
     /// A transaction with one of the job's keys was applied before. This job changed nothing.
     Repeated(AppliedTransaction),
-    Refused(Refusal),
+    Rejected(Rejection),
 }
 
 /// Rejects a job and its pipelined successors.
-pub fn refuse(job: Job, refusal: Refusal) {
-    send(job.reply, Reply::Refused(refusal));
-    for behind in job.behind {
-        refuse(behind, Refusal::Behind);
+pub fn reject(job: Job, rejection: Rejection) {
+    send(job.reply, Reply::Rejected(rejection));
+    for successors in job.successors {
+        reject(successors, Rejection::Skipped);
     }
 }
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
-use super::job::Refusal;
+use super::job::Rejection;
 use crate::host::Host;
 use crate::keys::{AppliedTransaction, ForwardId, ForwardKey, ForwardKeyStatus, Keyed, TransactionKeys};
 use crate::limits::CLIENT_KEYS_BYTES_MAX;
@@ -35,7 +35,7 @@ pub enum KeyStatus {
     /// A transaction with one of the keys was applied.
     Applied(AppliedTransaction),
     /// The job must not take effect, for this reason.
-    Refused(Refusal),
+    Rejected(Rejection),
 }
 
 impl KeysOnHead {
@@ -44,9 +44,15 @@ impl KeysOnHead {
     }
 
     /// Returns the key metadata to log for a transaction.
-    pub fn keyed(&self, keys: TransactionKeys, answers: Arc<[u8]>, host: &dyn Host) -> Keyed {
+    pub fn keyed(&self, keys: TransactionKeys, stored_results: Arc<[u8]>, host: &dyn Host) -> Keyed {
         let stamp_ms = keys.client.as_ref().map_or(0, |_| now_ms(host));
-        Keyed { keys, is_abandoned: false, stamp_ms, table_bytes_max: self.table_bytes_max as u32, answers }
+        Keyed {
+            keys,
+            is_abandoned: false,
+            stamp_ms,
+            table_bytes_max: self.table_bytes_max as u32,
+            stored_results,
+        }
     }
 
     pub fn status(&self, keys: &TransactionKeys, replica: &ReplicaState) -> KeyStatus {
@@ -65,7 +71,7 @@ impl KeysOnHead {
         match keys.forward.as_ref().map(|key| table.forward(key)) {
             Some(ForwardKeyStatus::Applied(applied)) => return KeyStatus::Applied(applied),
             Some(ForwardKeyStatus::Stale) if !keys.forward.is_some_and(|key| self.is_running(&key.id())) => {
-                return KeyStatus::Refused(Refusal::KeyStale);
+                return KeyStatus::Rejected(Rejection::StaleKey);
             }
             Some(ForwardKeyStatus::New | ForwardKeyStatus::Stale) | None => {}
         }
@@ -77,13 +83,13 @@ impl KeysOnHead {
                 now_ms(&**replica.host()),
             )
         {
-            return KeyStatus::Refused(Refusal::KeysFull);
+            return KeyStatus::Rejected(Rejection::KeysFull);
         }
         KeyStatus::New
     }
 
     /// Tracks a job with a new key that is deferred by the pool or a lock wait, for as long as `owner` lives.
-    pub fn note_running(&mut self, key: Option<ForwardKey>, owner: &Arc<impl Send + Sync + 'static>) {
+    pub fn track_running(&mut self, key: Option<ForwardKey>, owner: &Arc<impl Send + Sync + 'static>) {
         if let Some(key) = key {
             self.running.retain(|_, owner| owner.strong_count() > 0);
             self.running.insert(key.id(), Arc::downgrade(owner) as _);
@@ -95,14 +101,14 @@ impl KeysOnHead {
     }
 
     /// Adds the keys of a transaction that was put on the head.
-    pub fn add(&mut self, keys: &TransactionKeys, answer_bytes: usize) {
+    pub fn add(&mut self, keys: &TransactionKeys, result_bytes: usize) {
         if let Some(key) = &keys.forward {
             self.forwards.insert(key.id());
             self.running.remove(&key.id());
         }
         if let Some(key) = &keys.client {
-            self.clients.insert(Arc::clone(key), answer_bytes);
-            self.client_bytes += answer_bytes;
+            self.clients.insert(Arc::clone(key), result_bytes);
+            self.client_bytes += result_bytes;
         }
     }
 

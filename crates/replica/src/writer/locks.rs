@@ -302,7 +302,8 @@ impl Locks {
             owner.job = Arc::downgrade(job.attempts.is_expired.get_or_insert_default());
             owner.listed_as = job.listing().map_or(0, |listing| listing.number);
             owner.idle_since = None;
-            owner.is_limited |= job.statement().is_some_and(|one| !one.security.may_block_indefinitely());
+            owner.is_limited |=
+                job.statement().is_some_and(|statement| !statement.security.may_block_indefinitely());
         }
     }
 

@@ -16,7 +16,7 @@ use crate::limits::{REBASES_MAX, SMALL_EFFECTS_MAX};
 
 /// The memory of a new index is estimated again if the graph has grown by more than this. It doubles with each rebase.
 const UNESTIMATED_BYTES_MAX: u64 = 1 << 20;
-const USUAL_EFFECT_BYTES: usize = 256;
+const TYPICAL_EFFECT_BYTES: usize = 256;
 /// If a draft cannot be adopted after this many rebuilds, it probably never can.
 const REBUILDS_FOR_SIZE_MAX: u32 = 3;
 
@@ -58,7 +58,7 @@ impl MergeQueue {
 
     /// Returns whether a job may merge now. A job that already queued keeps its position.
     fn admits(&self, attempts: &mut AttemptState) -> bool {
-        let is_first = std::mem::replace(&mut attempts.has_asked_to_merge, true) || self.waiting.is_empty();
+        let is_first = std::mem::replace(&mut attempts.is_merge_queued, true) || self.waiting.is_empty();
         is_first && !self.is_taken()
     }
 }
@@ -140,7 +140,7 @@ impl OpenEpoch {
         if transaction.base() == self.head.number() {
             return Some(draft.clone());
         }
-        let light_bytes = self.effects_max_for(transaction) * USUAL_EFFECT_BYTES;
+        let light_bytes = self.effects_max_for(transaction) * TYPICAL_EFFECT_BYTES;
         let between = self.smaller_side(transaction, count, light_bytes)?;
         draft.clone().rebased(before, head, between.iter().flat_map(|effects| effects.iter()))
     }

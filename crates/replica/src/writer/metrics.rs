@@ -16,5 +16,5 @@ pub struct WriterMetrics {
     pub conflicts: AtomicU64,
     pub deadlocks: AtomicU64,
     pub unknown_outcomes: AtomicU64,
-    pub refused_entries: AtomicU64,
+    pub rejected_entries: AtomicU64,
 }

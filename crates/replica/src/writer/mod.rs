@@ -44,7 +44,7 @@ mod validation;
 mod waits;
 
 pub use self::held::HeldTransaction;
-pub use self::job::{Answer, JobKind, Refusal, Reply};
+pub use self::job::{JobKind, JobResponse, Rejection, Reply};
 pub use self::locks::LockSettings;
 pub use self::metrics::WriterMetrics;
 pub use self::run::{Bounds, ProposalLog, ReadyReceiver, WriterHandle};

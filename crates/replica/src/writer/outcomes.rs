@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use samyama_raft::{Applied, Leadership, LogIndex, ProposeError};
 
-use super::core::over;
+use super::core::abort_reason;
 use super::epoch::Waiter;
 use super::in_flight::{Arrival, InFlightEntry, Outcome};
-use super::job::{Answer, Job, JobKind, Refusal, Reply, refuse};
+use super::job::{Job, JobKind, JobResponse, Rejection, Reply, reject};
 use super::run::{Message, Writer};
 use crate::entry::WriterEpoch;
 use crate::host::Host;
-use crate::limits::{BUILD_POLL_INTERVAL, RESOLVE_TIMEOUT, WRITER_PAUSE};
+use crate::limits::{BUILD_POLL_INTERVAL, RESOLVE_TIMEOUT, WRITER_BACKOFF};
 use crate::state::TransactionOutcome;
 
 impl Writer {
@@ -37,8 +37,8 @@ impl Writer {
         let index = self.replica.published().index;
         for waiter in dependents {
             if waiter.outcome.is_none() {
-                self.core.again(waiter);
-            } else if let Some(abandoned) = answer(&self.host, waiter, index, leader, false) {
+                self.core.retry(waiter);
+            } else if let Some(abandoned) = respond(&self.host, waiter, index, leader, false) {
                 self.core.end(abandoned);
             }
         }
@@ -46,18 +46,18 @@ impl Writer {
 
     /// Handles the outcome of a proposal.
     pub(super) fn arrived(&mut self, arrival: Arrival) {
-        match self.in_flight.note(arrival, self.host.now()) {
+        match self.in_flight.record(arrival, self.host.now()) {
             None => {}
-            Some((epoch, waiters, ProposeError::NoSpace(why))) => {
-                self.refuse_writes(epoch, waiters, &Refusal::NoRoom(why));
+            Some((epoch, waiters, ProposeError::NoSpace(reason))) => {
+                self.reject_writes(epoch, waiters, &Rejection::NoSpace(reason));
             }
             Some((epoch, waiters, ProposeError::Panicked(id))) => {
-                self.refuse_writes(epoch, waiters, &Refusal::Panicked(id));
+                self.reject_writes(epoch, waiters, &Rejection::Panicked(id));
             }
             Some((epoch, waiters, _)) => {
                 tracing::info!(?epoch, "proposal rejected: reopening the writer shortly");
-                self.closed_until = Some(self.host.now() + WRITER_PAUSE);
-                self.take_back(epoch, waiters);
+                self.closed_until = Some(self.host.now() + WRITER_BACKOFF);
+                self.roll_back_entry(epoch, waiters);
             }
         }
         while let Some((entry, outcome)) = self.in_flight.resolved() {
@@ -72,20 +72,20 @@ impl Writer {
         match outcome {
             Ok((index, Applied::Done)) => {
                 if entry.header.count > 0 {
-                    self.panics_in_a_row = 0;
+                    self.consecutive_panics = 0;
                 }
                 for waiter in entry.waiters {
                     self.core.applied(&waiter);
                     if waiter.outcome.is_none() {
-                        self.core.again(waiter);
-                    } else if let Some(abandoned) = answer(&self.host, waiter, index, epoch.leader, true) {
+                        self.core.retry(waiter);
+                    } else if let Some(abandoned) = respond(&self.host, waiter, index, epoch.leader, true) {
                         self.core.end(abandoned);
                     }
                 }
             }
             Ok((index, Applied::Fenced)) => {
                 tracing::info!(index, ?epoch, "entry fenced: reopening the writer");
-                self.take_back(epoch, entry.waiters);
+                self.roll_back_entry(epoch, entry.waiters);
             }
             Err(error) => {
                 tracing::warn!(?epoch, %error, "the outcome of a proposal is not known here");
@@ -100,7 +100,7 @@ impl Writer {
     ///
     /// Such an entry may still commit, so its clients get an unknown outcome. The writer closes and reopens
     /// once all its proposals are resolved.
-    pub(super) fn give_up_overdue(&mut self) {
+    pub(super) fn time_out_entries(&mut self) {
         for (header, waiters) in self.in_flight.tick(self.host.now(), self.bounds.commit_timeout) {
             let epoch = header.epoch;
             tracing::warn!(
@@ -115,8 +115,8 @@ impl Writer {
     }
 
     /// Rolls back an entry that will never take effect. The writer closes and the statements are rerun.
-    fn take_back(&mut self, epoch: WriterEpoch, waiters: Vec<Waiter>) {
-        self.metrics.refused_entries.fetch_add(1, Ordering::Relaxed);
+    fn roll_back_entry(&mut self, epoch: WriterEpoch, waiters: Vec<Waiter>) {
+        self.metrics.rejected_entries.fetch_add(1, Ordering::Relaxed);
         self.close(epoch);
         for job in waiters.into_iter().rev().filter_map(Waiter::into_job) {
             self.core.queue.push_front(job);
@@ -126,13 +126,13 @@ impl Writer {
     /// Rolls back an entry and rejects its writes, which would fail again because the disk is full or
     /// applying them panics. Statements without effects need neither the disk nor the state machine, so they
     /// are rerun.
-    fn refuse_writes(&mut self, epoch: WriterEpoch, mut waiters: Vec<Waiter>, why: &Refusal) {
+    fn reject_writes(&mut self, epoch: WriterEpoch, mut waiters: Vec<Waiter>, reason: &Rejection) {
         waiters.extend(self.drop_sealed());
         let (without_effects, writes): (Vec<Waiter>, Vec<Waiter>) =
             waiters.into_iter().partition(|waiter| waiter.number.is_none());
-        self.take_back(epoch, without_effects);
+        self.roll_back_entry(epoch, without_effects);
         for waiter in writes {
-            refuse(waiter.job, why.clone());
+            reject(waiter.job, reason.clone());
         }
     }
 
@@ -152,7 +152,7 @@ impl Writer {
                 match outcome {
                     TransactionOutcome::Applied(index) => {
                         if let (Some(id), Some(sender)) =
-                            (answer(replica.host(), waiter, index, epoch.leader, true), sender.upgrade())
+                            (respond(replica.host(), waiter, index, epoch.leader, true), sender.upgrade())
                         {
                             drop(sender.send(Message::End(id)));
                         }
@@ -162,7 +162,7 @@ impl Writer {
                             drop(sender.send(Message::Job(job)));
                         }
                     }
-                    TransactionOutcome::Open => refuse(waiter.job, Refusal::Unknown),
+                    TransactionOutcome::Open => reject(waiter.job, Rejection::Unknown),
                 }
             }
         }));
@@ -172,7 +172,7 @@ impl Writer {
 /// Sends a response. If the session has closed, returns the id of its open transaction, which the caller must
 /// end.
 #[must_use]
-fn answer(
+fn respond(
     host: &Arc<dyn Host>,
     mut waiter: Waiter,
     index: LogIndex,
@@ -185,11 +185,13 @@ fn answer(
         // The client's next statement should find its new indexes online. They are committed, so a timeout only ends the wait.
         let (builds, clock) = (std::mem::take(&mut result.builds), Arc::clone(host));
         host.spawn(Box::pin(async move {
-            while builds.iter().any(|build| build.is_scheduled()) && over(&waiter.job, &*clock).is_none() {
+            while builds.iter().any(|build| build.is_scheduled())
+                && abort_reason(&waiter.job, &*clock).is_none()
+            {
                 clock.sleep_until(clock.now() + BUILD_POLL_INTERVAL).await;
             }
             // A committed transaction is not open.
-            let _ = answer(&clock, waiter, index, leader, proven);
+            let _ = respond(&clock, waiter, index, leader, proven);
         }));
         return None;
     }
@@ -200,9 +202,9 @@ fn answer(
         !matches!(kind, JobKind::Commit { .. }) || transaction.is_none(),
         "a committed transaction is never requeued"
     );
-    let answer = Reply::Answer(Box::new(Answer { outcome, index, leader, proven, transaction }));
-    match reply.send(answer) {
-        Err(Reply::Answer(unread)) => unread.transaction.map(|transaction| transaction.id()),
+    let response = Reply::Response(Box::new(JobResponse { outcome, index, leader, proven, transaction }));
+    match reply.send(response) {
+        Err(Reply::Response(unread)) => unread.transaction.map(|transaction| transaction.id()),
         _ => None,
     }
 }

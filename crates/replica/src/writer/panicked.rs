@@ -23,19 +23,19 @@ impl Writer {
         loop {
             let served = contained_future(pin!(self.serve())).await;
             let Err(id) = served else { return self.stop() };
-            self.panics_in_a_row += 1;
+            self.consecutive_panics += 1;
             // This panic is not caught. It stops the node so that another can take over.
             assert!(
-                self.panics_in_a_row <= WRITER_PANICS_MAX,
+                self.consecutive_panics <= WRITER_PANICS_MAX,
                 "the writer panicked {WRITER_PANICS_MAX} times without a commit in between; the last panic is {id}"
             );
-            self.begin_anew(id);
+            self.reset_after_panic(id);
         }
     }
 
     /// Closes the writer but keeps its statements. Those in the pending entry are marked as possible causes
     /// of the panic.
-    fn begin_anew(&mut self, id: PanicId) {
+    fn reset_after_panic(&mut self, id: PanicId) {
         tracing::warn!("reopening the writer after {id}: unproposed work will be retried");
         let sealed = after_panic(self.drop_sealed(), id);
         if let Some(open) = &mut self.core.open {

@@ -16,14 +16,14 @@ use tokio::sync::mpsc;
 use super::core::Core;
 use super::epoch::{PendingActions, PoolRun, Waiter};
 use super::in_flight::{InFlight, Proposal};
-use super::job::{Job, JobKind, Receivers, Refusal, Reply, refuse};
+use super::job::{Job, JobKind, Receivers, Rejection, Reply, reject};
 use super::locks::LockSettings;
 use super::metrics::WriterMetrics;
 use crate::engine::{Failed, RunOn, Statement, WriteResult};
 use crate::entry::{EntryHeader, WriterEpoch};
 use crate::host::Host;
 use crate::limits::{
-    ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_USUAL, ENTRY_BYTES_TARGET, ENTRY_BYTES_WORTH_IT, LEADER_WAIT,
+    ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_TARGET, ENTRY_BYTES_TARGET, ENTRY_FLUSH_BYTES, LEADER_WAIT,
     LIGHT_EFFECTS_MAX, PARTS_IN_FLIGHT_MAX, POOL_WRITES_FREE, THREAD_BYTES, WRITER_TICK,
     WRITER_TURN_STATEMENTS_MAX,
 };
@@ -64,7 +64,7 @@ pub(super) enum Message {
     /// The session rolled back this transaction.
     End(u64),
     /// The last turn ended with statements left in the queue.
-    GoOn,
+    Continue,
     /// A job has returned from [`Job::prepare`].
     Prepared(Job),
     /// A statement has run on the pool, with this result.
@@ -100,7 +100,7 @@ impl WriterHandle {
             appended: false,
             is_busy: false,
             closed_until: None,
-            panics_in_a_row: 0,
+            consecutive_panics: 0,
             metrics: Arc::clone(&metrics),
         };
         host.spawn(Box::pin(writer.run()));
@@ -112,9 +112,9 @@ impl WriterHandle {
         let (job, reply) = Job::new(kind);
         self.metrics.statements.fetch_add(1, Ordering::Relaxed);
         if self.sender.send(Message::Job(job)).is_err() {
-            return Reply::Refused(Refusal::NotLeader);
+            return Reply::Rejected(Rejection::NotLeader);
         }
-        reply.await.unwrap_or(Reply::Refused(Refusal::Unknown))
+        reply.await.unwrap_or(Reply::Rejected(Rejection::Unknown))
     }
 
     /// Submits a session's pipelined auto-commit writes. Each takes effect only if its predecessors do, and
@@ -123,7 +123,7 @@ impl WriterHandle {
         self.metrics.statements.fetch_add(statements.len() as u64, Ordering::Relaxed);
         let Some((job, receivers)) = Job::in_order(statements) else { return Receivers::new() };
         if let Err(mpsc::error::SendError(Message::Job(job))) = self.sender.send(Message::Job(job)) {
-            refuse(job, Refusal::NotLeader);
+            reject(job, Rejection::NotLeader);
         }
         receivers
     }
@@ -169,7 +169,7 @@ pub(super) struct Writer {
     /// The end of the backoff after a rejected proposal.
     pub(super) closed_until: Option<Instant>,
     /// The number of internal panics since the last commit.
-    pub(super) panics_in_a_row: u32,
+    pub(super) consecutive_panics: u32,
     pub(super) metrics: Arc<WriterMetrics>,
 }
 
@@ -182,7 +182,7 @@ impl Writer {
                 self.in_flight.resume(self.host.now());
                 tick = Some(self.host.sleep_until(self.host.now() + WRITER_TICK));
             }
-            let next = self.closed_until.or_else(|| self.holds_back().then(|| self.next_entry_at()));
+            let next = self.closed_until.or_else(|| self.is_delaying_entry().then(|| self.next_entry_at()));
             let next = next.map(|at| self.host.sleep_until(at));
             tokio::select! {
                 biased;
@@ -195,7 +195,7 @@ impl Writer {
                 // Polled before messages so that they cannot starve the tick.
                 () = or_never(tick.as_mut()) => {
                     self.core.tick(self.host.now());
-                    self.give_up_overdue();
+                    self.time_out_entries();
                     tick = self.needs_ticks().then(|| self.host.sleep_until(self.host.now() + WRITER_TICK));
                 }
                 message = self.receiver.recv() => match message {
@@ -219,7 +219,7 @@ impl Writer {
     }
 
     /// Returns true if statements have run and their entry is held back, so that more statements can join it.
-    fn holds_back(&self) -> bool {
+    fn is_delaying_entry(&self) -> bool {
         self.sealed.is_empty()
             && self.core.open.as_ref().is_some_and(|open| !open.head.batch_is_empty())
             && self.in_flight.len() < ENTRIES_IN_FLIGHT_MAX
@@ -239,8 +239,8 @@ impl Writer {
         let bytes = self.core.open.as_ref().map_or(0, |open| open.head.batch_bytes());
         match self.in_flight.len() {
             ENTRIES_IN_FLIGHT_MAX.. => false,
-            few if few < ENTRIES_IN_FLIGHT_USUAL => true,
-            _ => bytes >= ENTRY_BYTES_WORTH_IT || self.host.now() >= self.next_entry_at(),
+            few if few < ENTRIES_IN_FLIGHT_TARGET => true,
+            _ => bytes >= ENTRY_FLUSH_BYTES || self.host.now() >= self.next_entry_at(),
         }
     }
 
@@ -249,14 +249,14 @@ impl Writer {
         self.drain();
         if !self.in_flight.is_empty() || self.is_busy {
             // Writes are concurrent. Yield so that sessions with pending requests can join this entry.
-            self.host.give_way().await;
+            self.host.yield_now().await;
             self.drain();
         }
         let mut todo = PendingActions::default();
         self.propose_sealed();
         let slice = TimeSlice::start();
         for _ in 0..WRITER_TURN_STATEMENTS_MAX {
-            if slice.is_over() || !self.has_room() || !self.core.run_next(&mut todo) {
+            if slice.is_over() || !self.has_capacity() || !self.core.run_next(&mut todo) {
                 break;
             }
             if self.core.open.as_ref().is_some_and(|open| open.head.batch_bytes() >= ENTRY_BYTES_TARGET) {
@@ -267,20 +267,20 @@ impl Writer {
         self.start_preparations();
         self.propose();
         self.resolve_dependents();
-        if self.core.open.is_some() && self.core.has_work() && self.has_room() {
+        if self.core.open.is_some() && self.core.has_work() && self.has_capacity() {
             // Jobs remain in the queue. Continue after handling pending messages.
             if let Some(sender) = self.pool.upgrade() {
-                drop(sender.send(Message::GoOn));
+                drop(sender.send(Message::Continue));
             }
         }
         if std::mem::take(&mut self.core.must_yield) || slice.is_over() {
-            self.host.give_way().await;
+            self.host.yield_now().await;
         }
     }
 
     /// Returns whether uncommitted data is below its limit, so that more statements may run. Resolving an
     /// entry frees capacity.
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         self.sealed.is_empty()
             && self.in_flight.len() < ENTRIES_IN_FLIGHT_MAX
             && self.in_flight.bytes() < self.bounds.uncommitted_bytes_max
@@ -297,7 +297,7 @@ impl Writer {
             Message::Job(job) => self.core.push(job),
             Message::Prepared(job) => self.core.resume(job),
             Message::End(id) => self.core.end(id),
-            Message::GoOn => {}
+            Message::Continue => {}
             Message::PoolDone(run, result) => {
                 let PoolRun { job, transaction, .. } = *run;
                 let is_heavy = transaction.is_heavy()
@@ -426,13 +426,13 @@ impl Writer {
             (None, None) => {}
         }
         if self.core.open.is_none() && !self.core.queue.is_empty() {
-            self.give_up_queue();
+            self.reject_queued();
         }
     }
 
     /// Rejects queued jobs if another node is the leader or there has been none for too long. Their sessions
     /// retry on the next leader.
-    fn give_up_queue(&mut self) {
+    fn reject_queued(&mut self) {
         let may_lead = self.log.may_lead();
         let shortage = self.log.shortage();
         let now = self.host.now();
@@ -443,8 +443,8 @@ impl Writer {
                 continue;
             }
             match &shortage {
-                Some(why) if may_lead => refuse(job, Refusal::NoRoom(Arc::clone(why))),
-                _ => refuse(job, Refusal::NotLeader),
+                Some(reason) if may_lead => reject(job, Rejection::NoSpace(Arc::clone(reason))),
+                _ => reject(job, Rejection::NotLeader),
             }
         }
     }
@@ -477,10 +477,10 @@ impl Writer {
             self.close(epoch);
         }
         for job in std::mem::take(&mut self.core.queue) {
-            refuse(job, Refusal::NotLeader);
+            reject(job, Rejection::NotLeader);
         }
         for waiter in self.in_flight.into_waiters() {
-            refuse(waiter.job, Refusal::Unknown);
+            reject(waiter.job, Rejection::Unknown);
         }
     }
 }

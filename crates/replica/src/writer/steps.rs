@@ -9,13 +9,13 @@ use samyama_graph::{Draft, Effect};
 
 use super::core::{Core, has_many_rows};
 use super::epoch::{OpenEpoch, PendingActions, Waiter};
-use super::job::{Job, JobKind, Refusal};
+use super::job::{Job, JobKind, Rejection};
 use super::locks::{HeldChanges, LockRequest, LockWait};
 use super::transaction::Transaction;
 use super::validation::SnapshotState;
-use crate::answer;
 use crate::engine::{self, RunOn, Statement, WriteResult};
 use crate::keys::TransactionKeys;
+use crate::stored_results;
 
 impl OpenEpoch {
     /// Begins a transaction on the current head.
@@ -24,11 +24,11 @@ impl OpenEpoch {
     }
 
     /// Checks that a transaction has neither outlived its epoch nor lost its locks.
-    pub(super) fn check_open(&self, transaction: &Transaction) -> Result<(), Refusal> {
+    pub(super) fn check_open(&self, transaction: &Transaction) -> Result<(), Rejection> {
         if transaction.generation != self.generation {
-            return Err(Refusal::LostBase);
+            return Err(Rejection::LostBase);
         }
-        if transaction.is_expired.load(Ordering::Relaxed) { Err(Refusal::IdleTimeout) } else { Ok(()) }
+        if transaction.is_expired.load(Ordering::Relaxed) { Err(Rejection::IdleTimeout) } else { Ok(()) }
     }
 
     /// Returns the lock that conflicts with a statement's result, and the statement's changes. `request`
@@ -99,7 +99,8 @@ impl Core {
         let JobKind::Step { statement, transaction } = &mut job.kind else { return };
         let statement = Arc::clone(statement);
         // Until it returns its first result, a transaction can restart in any epoch.
-        let mut transaction = match transaction.take().filter(|transaction| transaction.answered > 0) {
+        let mut transaction = match transaction.take().filter(|transaction| transaction.results_returned > 0)
+        {
             Some(transaction) => transaction,
             None => {
                 let keys = TransactionKeys { forward: None, client: statement.keys.client.clone() };
@@ -109,12 +110,12 @@ impl Core {
                 open.begin(job.id, keys.client)
             }
         };
-        if let Err(refusal) = open.check_open(&transaction) {
-            return self.give_up(job, refusal);
+        if let Err(rejection) = open.check_open(&transaction) {
+            return self.abort_job(job, rejection);
         }
-        if transaction.client_key.is_some() && !answer::has_room(&transaction.answers) {
-            let what = "it has more statements than can be recorded under an idempotency key".to_owned();
-            return self.give_up(job, Refusal::TooLarge { what });
+        if transaction.client_key.is_some() && !stored_results::has_capacity(&transaction.stored_results) {
+            let message = "it has more statements than can be recorded under an idempotency key".to_owned();
+            return self.abort_job(job, Rejection::TooLarge { message });
         }
         (transaction.security, transaction.listing) = (statement.security.clone(), statement.listing.clone());
         transaction.is_explicit = true;
@@ -164,11 +165,11 @@ impl Core {
             .security
             .authorization
             .as_ref()
-            .map_or(Ok(()), |one| one.check(Some(open.head.draft())));
+            .map_or(Ok(()), |authorization| authorization.check(Some(open.head.draft())));
         let mut result = match authorized.and(result) {
             Ok(result) => result,
             Err(error) => {
-                open.answer(Waiter::new(job, Err(error)));
+                open.respond(Waiter::new(job, Err(error)));
                 return self.end(transaction.id);
             }
         };
@@ -214,7 +215,7 @@ impl Core {
             transaction.is_writing = true;
             return self.accept(job, &statement, transaction, result, update_locks);
         };
-        if self.keep_place(&mut job, &mut result, changes, &wait) && job.attempts.is_long {
+        if self.reserve_queue_position(&mut job, &mut result, changes, &wait) && job.attempts.is_long {
             job.attempts.suspended = Some((transaction, Box::new(result)));
         } else {
             job.put_back(transaction);
@@ -232,8 +233,8 @@ impl Core {
         update_locks: Option<&IdBitmap>,
     ) {
         let Some(open) = &mut self.open else { return self.restore(job, transaction) };
-        if let Err(what) = transaction.check_size(result.effects.len()) {
-            return self.give_up(job, Refusal::TooLarge { what });
+        if let Err(message) = transaction.check_size(result.effects.len()) {
+            return self.abort_job(job, Rejection::TooLarge { message });
         }
         job.attempts.memory = None;
         if transaction.effects.is_empty() {
@@ -245,25 +246,30 @@ impl Core {
         if matches!(job.kind, JobKind::Write { .. }) {
             return self.commit_pooled(job, statement, transaction, result);
         }
-        self.replica.note_allocated(result.added_bytes());
+        self.replica.record_allocation(result.added_bytes());
         // The transaction stays open, so its new tokens are committed now. Otherwise another one could take their ids.
         let tokens =
             result.effects.extract_if(.., |effect| matches!(effect, Effect::CreateToken { .. })).collect();
         if let Err(error) = open.commit_tokens(tokens, &transaction.origin) {
-            return self.give_up(job, Refusal::from_head(&error));
+            return self.abort_job(job, Rejection::from_head(&error));
         }
         if statement.may_lock() {
-            transaction.note_plan(statement.plan_hash(), update_locks.map(|_| &result.reads));
+            transaction.record_plan(statement.plan_hash(), update_locks.map(|_| &result.reads));
         }
         open.extend(&mut job, &mut transaction, &mut result, update_locks);
         self.woken.extend(open.locks.dequeue(job.id));
         transaction.authorizations.extend(statement.security.authorization.clone());
-        transaction.authorizations.dedup_by(|one, other| Arc::ptr_eq(one, other));
-        transaction.answered += 1;
+        transaction.authorizations.dedup_by(|a, b| Arc::ptr_eq(a, b));
+        transaction.results_returned += 1;
         if transaction.client_key.is_some() {
             transaction.takes_key |= statement.takes_key;
-            answer::record(statement.digest, statement.answer_scope(), &result, &mut transaction.answers);
+            stored_results::record(
+                statement.digest,
+                statement.replay_scope(),
+                &result,
+                &mut transaction.stored_results,
+            );
         }
-        open.answer(Waiter { transaction: Some(transaction), ..Waiter::new(job, Ok(result)) });
+        open.respond(Waiter { transaction: Some(transaction), ..Waiter::new(job, Ok(result)) });
     }
 }

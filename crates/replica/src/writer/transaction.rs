@@ -25,7 +25,7 @@ use crate::limits::{
 };
 
 /// Explains why effects no longer apply to the head, without the id of an entity that may be hidden from the user.
-pub(super) fn why_inapplicable(error: &ApplyError) -> String {
+pub(super) fn describe_apply_error(error: &ApplyError) -> String {
     match error {
         ApplyError::UniquenessViolated { constraint, .. } => {
             format!("another transaction has taken a key of the constraint `{constraint}`")
@@ -101,15 +101,15 @@ pub struct Transaction {
     pub(super) security: SecurityContext,
     pub(super) listing: TransactionListing,
     /// The number of statements whose results have left the writer.
-    pub(super) answered: u32,
+    pub(super) results_returned: u32,
     /// The draft was discarded, and lacks the effects.
     pub(super) needs_rebuild: bool,
     /// How long its statements have run.
     pub(super) run_time: Duration,
     /// The client's idempotency key.
     pub(super) client_key: Option<Arc<str>>,
-    /// The encoded results so far (`crate::answer`). Only stored with an idempotency key.
-    pub(super) answers: Vec<u8>,
+    /// The encoded results so far (`crate::stored_results`). Only stored with an idempotency key.
+    pub(super) stored_results: Vec<u8>,
     /// The authorizations of its statements, all of which must still be valid at COMMIT.
     pub(super) authorizations: Vec<Arc<dyn Authorization>>,
     /// An estimate of the memory that its changes take.
@@ -155,11 +155,11 @@ impl Transaction {
             contended: Vec::new(),
             security: SecurityContext::default(),
             listing: TransactionListing::default(),
-            answered: 0,
+            results_returned: 0,
             needs_rebuild: false,
             run_time: Duration::ZERO,
             client_key,
-            answers: Vec::new(),
+            stored_results: Vec::new(),
             authorizations: Vec::new(),
             changes_bytes: 0,
             draft_bytes: 0,
@@ -243,7 +243,7 @@ impl Transaction {
     }
 
     /// Records what `contention.rs` needs to learn from the outcome.
-    pub(super) fn note_plan(&mut self, plan: u64, contended: Option<&ReadSet>) {
+    pub(super) fn record_plan(&mut self, plan: u64, contended: Option<&ReadSet>) {
         if self.plans.len() < CONTENDED_PLANS_PER_TRANSACTION_MAX && !self.plans.contains(&plan) {
             self.plans.push(plan);
         }
@@ -303,7 +303,7 @@ impl Transaction {
             recheck_index_memory(&self.draft, effect, memory)?;
         }
         self.draft.apply_uncommitted(effect).map_err(|error| {
-            let message = format!("Run the transaction again: {}.", why_inapplicable(&error));
+            let message = format!("Run the transaction again: {}.", describe_apply_error(&error));
             ExecError::database_error(codes::OUTDATED, gql::CONFLICT, message)
         })
     }
@@ -359,7 +359,7 @@ impl Transaction {
             + self.reads.memory_bytes()
             + self.snapshot_reads.memory_bytes()
             + self.contended.iter().map(|(_, reads)| reads.memory_bytes()).sum::<usize>()
-            + self.answers.capacity()
+            + self.stored_results.capacity()
     }
 
     pub fn id(&self) -> u64 {

@@ -8,7 +8,7 @@ use std::time::Instant;
 use samyama_exec::{Reservation, Validator};
 
 use super::core::Core;
-use super::job::{Job, JobKind, Refusal};
+use super::job::{Job, JobKind, Rejection};
 use super::locks::{HeldChanges, Lock, LockWait, WaitCause};
 use super::transaction::{Invalidation, Transaction};
 use crate::engine::WriteResult;
@@ -52,7 +52,7 @@ impl Core {
         for job in open.locks.unpark(|_, job| job.id == chosen_id) {
             if is_deadlock {
                 self.metrics.deadlocks.fetch_add(1, Ordering::Relaxed);
-                self.give_up(job, Refusal::Deadlock);
+                self.abort_job(job, Rejection::Deadlock);
             } else {
                 self.woken.push_back(job);
             }
@@ -94,7 +94,7 @@ impl Core {
     /// Reserves the queue position of a job that is about to wait. The first wait of a short statement needs
     /// none, because woken jobs run before new ones. Returns whether the job has a pending lock for this
     /// result.
-    pub(super) fn keep_place(
+    pub(super) fn reserve_queue_position(
         &mut self,
         job: &mut Job,
         result: &mut WriteResult,
@@ -135,10 +135,10 @@ impl Core {
         job.attempts.reruns += 1;
         if job.attempts.reruns > RERUNS_MAX {
             self.metrics.conflicts.fetch_add(1, Ordering::Relaxed);
-            let why = format!(
+            let reason = format!(
                 "its statement conflicted with other transactions {RERUNS_MAX} times; split it with CALL {{ }} IN TRANSACTIONS"
             );
-            return self.give_up(job, Refusal::Outdated(why));
+            return self.abort_job(job, Rejection::Outdated(reason));
         }
         self.metrics.reruns.fetch_add(1, Ordering::Relaxed);
         job.put_back(transaction);
@@ -147,13 +147,13 @@ impl Core {
 
     /// Aborts a transaction whose client has seen results that are no longer valid.
     pub(super) fn abort(&mut self, job: Job, transaction: &Transaction, cause: &Invalidation) {
-        let refusal = self.record_abort(transaction, cause);
-        self.give_up(job, refusal);
+        let rejection = self.record_abort(transaction, cause);
+        self.abort_job(job, rejection);
     }
 
     /// Records an abort for contention tracking and returns its error.
-    pub(super) fn record_abort(&mut self, transaction: &Transaction, cause: &Invalidation) -> Refusal {
-        let Some(open) = &mut self.open else { return Refusal::LostBase };
+    pub(super) fn record_abort(&mut self, transaction: &Transaction, cause: &Invalidation) -> Rejection {
+        let Some(open) = &mut self.open else { return Rejection::LostBase };
         self.metrics.conflicts.fetch_add(1, Ordering::Relaxed);
         // Under snapshot isolation, lock the read of the conflicting data, or else the read that pinned the
         // snapshot.
@@ -165,7 +165,7 @@ impl Core {
         {
             open.contention.record(&transaction.plans, &conflict.read, self.host.now());
         }
-        Refusal::Outdated(transaction.explain(cause, open.head.draft()) + "; nothing was committed")
+        Rejection::Outdated(transaction.explain(cause, open.head.draft()) + "; nothing was committed")
     }
 
     /// Applies the idle timeout to lock holders, then the lock timeout to the remaining waiters.
@@ -178,7 +178,7 @@ impl Core {
         let is_overdue = |since| now.saturating_duration_since(since) >= timeout;
         for job in open.locks.unpark(|_, job| job.attempts.blocked_since.is_some_and(is_overdue)) {
             self.metrics.lock_timeouts.fetch_add(1, Ordering::Relaxed);
-            self.give_up(job, Refusal::LockTimeout);
+            self.abort_job(job, Rejection::LockTimeout);
         }
     }
 }

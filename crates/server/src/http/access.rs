@@ -25,7 +25,7 @@ use samyama_graph::Action;
 use samyama_raft::MembershipState;
 use samyama_session::failures;
 use samyama_session::node::NodeContext;
-use samyama_session::security::{Actor, CATCH_UP_TIMEOUT, Event, Identity, LogonOrigin};
+use samyama_session::security::{Actor, CATCH_UP_TIMEOUT, Event, Identity, LoginOrigin};
 
 use super::routes::{GetRoute, Route};
 use super::{Handlers, text};
@@ -67,13 +67,13 @@ impl Permission {
     pub fn check(&self) -> Result<(), Failure> {
         let Some(Demand { identity, action, needs_lease, node_context }) = &self.0 else { return Ok(()) };
         if *needs_lease {
-            node_context.security.authority.check_lease()?;
+            node_context.security.lease.check_lease()?;
         }
         let context = identity.administration_context(&node_context.system().name)?;
         if context.must_change_password {
             return Err(failures::credentials_expired());
         }
-        context.demand(&(*action).into()).map_err(|error| failures::of_execution(&error, false))
+        context.demand(&(*action).into()).map_err(|error| failures::from_exec_error(&error, false))
     }
 }
 
@@ -101,36 +101,36 @@ impl RequestOrigin {
     /// Authorizes the request, or returns the error response.
     pub async fn check(&self, handlers: &Handlers) -> Result<Permission, Response<Full<Bytes>>> {
         let (system, security) = (handlers.node_context.system(), &handlers.node_context.security);
-        let audit = |event, user: &str, why: &str| {
-            security.audit.note(event, Actor::new(user, self.peer), &format!("HTTP: {why}"))
+        let audit = |event, user: &str, reason: &str| {
+            security.audit.record(event, Actor::new(user, self.peer), &format!("HTTP: {reason}"))
         };
-        self.check_trust(handlers).map_err(|why| text(StatusCode::FORBIDDEN, format!("{why}\n")))?;
-        let requires_logon = security.requires_logon();
+        self.check_trust(handlers).map_err(|reason| text(StatusCode::FORBIDDEN, format!("{reason}\n")))?;
+        let requires_login = security.requires_login();
         // A node waiting to join a cluster has no users and no data, and the operator adding it must read its
         // status.
         let is_waiting = system.raft.status().membership_state == MembershipState::Waiting;
-        let Some(action) = self.action.filter(|_| requires_logon && (self.is_change || !is_waiting)) else {
+        let Some(action) = self.action.filter(|_| requires_login && (self.is_change || !is_waiting)) else {
             return Ok(Permission(None));
         };
         let auth = self.credentials();
         if auth.credentials.is_none() {
-            let why = "this endpoint requires a user name and password, or a token";
-            audit(Event::LogonFailed, "", why);
-            return Err(log_on(why));
+            let reason = "this endpoint requires a user name and password, or a token";
+            audit(Event::LogonFailed, "", reason);
+            return Err(log_in(reason));
         }
-        let client = LogonOrigin { address: self.peer, is_forwarded: false };
-        let logged_on = security.log_on(&auth, client).await;
-        let principal = logged_on.map_err(|failure| match status_of(&failure) {
-            StatusCode::UNAUTHORIZED => log_on(&failure.message),
+        let client = LoginOrigin { address: self.peer, is_forwarded: false };
+        let logged_in = security.log_in(&auth, client).await;
+        let principal = logged_in.map_err(|failure| match status_of(&failure) {
+            StatusCode::UNAUTHORIZED => log_in(&failure.message),
             status => text(status, format!("{}\n", failure.message)),
         })?;
-        let identity = Identity::new(&security.authority, principal, false);
+        let identity = Identity::new(&security.lease, principal, false);
         let node_context = Arc::clone(&handlers.node_context);
         let permission =
             Permission(Some(Demand { identity, action, needs_lease: self.needs_lease, node_context }));
         let mut checked = permission.check();
         // The privilege may have just been granted on another node.
-        if checked.is_err() && security.authority.catch_up(CATCH_UP_TIMEOUT).await {
+        if checked.is_err() && security.lease.catch_up(CATCH_UP_TIMEOUT).await {
             checked = permission.check();
         }
         let Err(Failure { code, message, .. }) = checked else { return Ok(permission) };
@@ -147,10 +147,10 @@ impl RequestOrigin {
 
     /// Rejects and audits an untrusted request.
     pub fn check_trust(&self, handlers: &Handlers) -> Result<(), &'static str> {
-        let Some(why) = self.not_trusted(handlers) else { return Ok(()) };
+        let Some(reason) = self.not_trusted(handlers) else { return Ok(()) };
         let audit = &handlers.node_context.security.audit;
-        audit.note(Event::LogonFailed, Actor::new("", self.peer), &format!("HTTP: {why}"));
-        Err(why)
+        audit.record(Event::LogonFailed, Actor::new("", self.peer), &format!("HTTP: {reason}"));
+        Err(reason)
     }
 
     /// Returns why the request is untrusted regardless of its credentials, if it is.
@@ -162,7 +162,7 @@ impl RequestOrigin {
             None => "",
         };
         // A DNS rebinding attacker has no password.
-        let is_any_name_safe = self.may_name_any_host && handlers.node_context.security.requires_logon();
+        let is_any_name_safe = self.may_name_any_host && handlers.node_context.security.requires_login();
         if !is_any_name_safe
             && !is_own_name(named, &handlers.node_context.system().raft.status().address.http)
         {
@@ -191,8 +191,8 @@ pub fn status_of(failure: &Failure) -> StatusCode {
     }
 }
 
-fn log_on(why: &str) -> Response<Full<Bytes>> {
-    let mut response = text(StatusCode::UNAUTHORIZED, format!("{why}\n"));
+fn log_in(reason: &str) -> Response<Full<Bytes>> {
+    let mut response = text(StatusCode::UNAUTHORIZED, format!("{reason}\n"));
     response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(BASIC_CHALLENGE));
     response
 }

@@ -21,48 +21,50 @@ use serde_json::json;
 
 use super::access::{Permission, RequestOrigin};
 use super::routes::PostRoute;
-use super::{Answer, Handlers, NOT_SERVED, archive, backup, json, members, refused, seed, served, text};
+use super::{
+    Handlers, HttpResponse, NOT_SERVED, archive, backup, error_response, json, members, seed, served, text,
+};
 use crate::limits::TRANSFER_TIMEOUT;
 
 /// The CSRF protection header.
-const PURPOSE: &str = "x-samyama-request";
+const CSRF_HEADER: &str = "x-samyama-request";
 
-pub async fn answer(
+pub async fn respond(
     handlers: &Handlers,
     (origin, permission): (&RequestOrigin, Permission),
     route: Option<PostRoute>,
     variable: &str,
     request: Request<Incoming>,
-) -> Answer {
-    if !request.headers().contains_key(PURPOSE) {
-        let why = "this request changes the cluster: send the header X-Samyama-Request: 1 to confirm\n";
-        return text(StatusCode::FORBIDDEN, why.into()).map(Either::Left);
+) -> HttpResponse {
+    if !request.headers().contains_key(CSRF_HEADER) {
+        let reason = "this request changes the cluster: send the header X-Samyama-Request: 1 to confirm\n";
+        return text(StatusCode::FORBIDDEN, reason.into()).map(Either::Left);
     }
     let response = match route {
-        Some(PostRoute::Backup) => match backup::answer(handlers, permission, variable).await {
+        Some(PostRoute::Backup) => match backup::respond(handlers, permission, variable).await {
             Ok(download) => {
                 return download
                     .map(|body| Either::Right(body.map_err(|never| match never {}).boxed_unsync()));
             }
-            Err(refusal) => refusal,
+            Err(rejection) => rejection,
         },
         Some(PostRoute::History) => match archive::history(handlers, permission, variable) {
             Ok(download) => {
                 return download
                     .map(|body| Either::Right(body.map_err(|never| match never {}).boxed_unsync()));
             }
-            Err(refusal) => refusal,
+            Err(rejection) => rejection,
         },
         Some(PostRoute::Archive) => archive::exchange(handlers, origin, request.into_body()).await,
-        Some(PostRoute::Seed) => seed::answer(handlers, origin, request.into_body()).await,
-        Some(PostRoute::Members) => members::answer(handlers, origin, variable, request.into_body()).await,
+        Some(PostRoute::Seed) => seed::respond(handlers, origin, request.into_body()).await,
+        Some(PostRoute::Members) => members::respond(handlers, origin, variable, request.into_body()).await,
         Some(PostRoute::Rebuild) => rebuild(handlers, variable),
         Some(PostRoute::TransferLeadership) if variable.is_empty() => {
             transfer(served(handlers, &request), None).await
         }
         Some(PostRoute::TransferLeadership) => match variable.parse() {
             Ok(id) => transfer(served(handlers, &request), Some(id)).await,
-            Err(_) => refused(StatusCode::BAD_REQUEST, "a member id must be a number", None),
+            Err(_) => error_response(StatusCode::BAD_REQUEST, "a member id must be a number", None),
         },
         // Only a process that was started with failpoints can arm one.
         Some(PostRoute::Failpoint) if failpoints::arm(variable) => {
@@ -82,13 +84,15 @@ fn rebuild(handlers: &Handlers, name: &str) -> Response<Full<Bytes>> {
         match handlers.node_context.catalog().databases.get(name).filter(|record| !record.is_composite()) {
             _ if name == SYSTEM => GroupId::SYSTEM,
             Some(record) if !record.wanted.is_stopped => record.group,
-            Some(_) => return refused(StatusCode::BAD_REQUEST, "it is stopped: START DATABASE first", None),
-            None => return refused(StatusCode::BAD_REQUEST, "there is no such database", None),
+            Some(_) => {
+                return error_response(StatusCode::BAD_REQUEST, "it is stopped: START DATABASE first", None);
+            }
+            None => return error_response(StatusCode::BAD_REQUEST, "there is no such database", None),
         };
     match handlers.node_context.replicas().map(|replicas| replicas.rebuild(group)) {
         Some(Ok(())) => json(json!({ "done": true }).to_string()),
-        Some(Err(error)) => refused(StatusCode::BAD_REQUEST, &error.to_string(), None),
-        None => refused(StatusCode::BAD_REQUEST, "this node runs in memory", None),
+        Some(Err(error)) => error_response(StatusCode::BAD_REQUEST, &error.to_string(), None),
+        None => error_response(StatusCode::BAD_REQUEST, "this node runs in memory", None),
     }
 }
 
@@ -98,7 +102,7 @@ async fn transfer(database: Option<Arc<Database>>, to: Option<u64>) -> Response<
     let status = raft.status();
     if status.leader != Some(status.id) {
         let leader = status.members.iter().find(|member| Some(member.id) == status.leader);
-        return refused(StatusCode::CONFLICT, "this node is not the leader", leader);
+        return error_response(StatusCode::CONFLICT, "this node is not the leader", leader);
     }
     if to == Some(status.id) {
         return json(json!({ "leader": status.id }).to_string());
@@ -106,10 +110,14 @@ async fn transfer(database: Option<Arc<Database>>, to: Option<u64>) -> Response<
     let is_voter = |id: u64| status.members.iter().any(|member| member.id == id && member.voter);
     match to {
         Some(id) if !is_voter(id) => {
-            return refused(StatusCode::BAD_REQUEST, &format!("node {id} is not a voting member"), None);
+            return error_response(
+                StatusCode::BAD_REQUEST,
+                &format!("node {id} is not a voting member"),
+                None,
+            );
         }
         None if status.members.iter().filter(|member| member.voter).count() < 2 => {
-            return refused(
+            return error_response(
                 StatusCode::BAD_REQUEST,
                 "there is no other voter to transfer leadership to",
                 None,
@@ -119,7 +127,7 @@ async fn transfer(database: Option<Arc<Database>>, to: Option<u64>) -> Response<
     }
     match raft.transfer_leadership(to, TRANSFER_TIMEOUT).await {
         Ok(leader) => json(json!({ "leader": leader }).to_string()),
-        Err(ReadError::Timeout) => refused(
+        Err(ReadError::Timeout) => error_response(
             StatusCode::GATEWAY_TIMEOUT,
             &format!(
                 "leadership transfer timed out after {TRANSFER_TIMEOUT:?}: the target is unreachable or \
@@ -127,6 +135,6 @@ async fn transfer(database: Option<Arc<Database>>, to: Option<u64>) -> Response<
             ),
             None,
         ),
-        Err(error) => refused(StatusCode::SERVICE_UNAVAILABLE, &error.to_string(), None),
+        Err(error) => error_response(StatusCode::SERVICE_UNAVAILABLE, &error.to_string(), None),
     }
 }

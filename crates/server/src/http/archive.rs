@@ -15,13 +15,13 @@ use hyper::{Response, StatusCode};
 use parking_lot::Mutex;
 use samyama_base::clock::{microseconds, now_ns};
 use samyama_replica::history::run;
-use samyama_session::node::offers::Offer;
+use samyama_session::node::archive_sources::ArchiveSource;
 use serde_json::json;
 
 use super::access::{Permission, RequestOrigin};
 use super::backup::{self, Download};
 use super::routes::PostRoute;
-use super::{HEAD_TIMEOUT, Handlers, json, refused};
+use super::{HEAD_TIMEOUT, Handlers, error_response, json};
 
 const BODY_BYTES_MAX: usize = 1 << 20;
 /// A response ends with the segment that reaches this size.
@@ -60,38 +60,41 @@ impl RepeatedRequests {
 }
 
 /// Returns the histories of healthy local replicas, by database name.
-fn offers(handlers: &Handlers) -> BTreeMap<Arc<str>, Offer> {
+fn archive_sources(handlers: &Handlers) -> BTreeMap<Arc<str>, ArchiveSource> {
     let node_context = &handlers.node_context;
-    let open =
-        node_context.databases().into_iter().filter(|one| !one.is_composite()).map(|one| Offer::of(&one));
+    let open = node_context
+        .databases()
+        .into_iter()
+        .filter(|database| !database.is_composite())
+        .map(|database| ArchiveSource::of(&database));
     // A reopened database comes later and overrides its closed history.
-    let all = node_context.closed_histories.offers().into_iter().chain(open);
-    all.filter(|one| node_context.quarantined(one.group).is_none())
-        .map(|one| (Arc::clone(&one.name), one))
+    let all = node_context.closed_histories.archive_sources().into_iter().chain(open);
+    all.filter(|candidate| node_context.quarantined(candidate.group).is_none())
+        .map(|source| (Arc::clone(&source.name), source))
         .collect()
 }
 
 /// Takes the last archived transaction of each database, and responds with the range of each history.
 pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incoming) -> Response<Full<Bytes>> {
     let body = tokio::time::timeout(HEAD_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await;
-    if let Err(refusal) = origin.check(handlers).await {
-        return refusal;
+    if let Err(rejection) = origin.check(handlers).await {
+        return rejection;
     }
     let archived = body
         .ok()
         .and_then(Result::ok)
         .map(|body| serde_json::from_slice::<BTreeMap<String, u64>>(&body.to_bytes()));
     let Some(Ok(archived)) = archived else {
-        return refused(
+        return error_response(
             StatusCode::BAD_REQUEST,
             "the body must be a JSON object with a transaction number for each database",
             None,
         );
     };
     for database in handlers.node_context.databases() {
-        archived.get(&*database.bookmark_prefix).inspect(|number| database.archived.note(**number));
+        archived.get(&*database.bookmark_prefix).inspect(|number| database.archived.record(**number));
     }
-    let describe = |Offer { name, history, complete_us, .. }| {
+    let describe = |ArchiveSource { name, history, complete_us, .. }| {
         let history = history.lock();
         let (base, last) = (history.base().number, history.last());
         let check = last.fingerprint as u32;
@@ -101,7 +104,7 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
         )
     };
     let (now_us, cluster) = (microseconds(now_ns()), &handlers.node_context.system().uuid);
-    let databases: BTreeMap<_, _> = offers(handlers).into_values().map(describe).collect();
+    let databases: BTreeMap<_, _> = archive_sources(handlers).into_values().map(describe).collect();
     json(json!({ "cluster": cluster, "now_us": now_us, "databases": databases }).to_string())
 }
 
@@ -112,15 +115,15 @@ pub fn history(
     permission: Permission,
     variable: &str,
 ) -> Result<Response<Download>, Response<Full<Bytes>>> {
-    let asked = variable.rsplit_once('/').and_then(|(named, after)| Some((named, after.parse().ok()?)));
-    let (named, after) = asked.ok_or_else(|| {
-        refused(StatusCode::BAD_REQUEST, "the path must end with a transaction number", None)
+    let requested = variable.rsplit_once('/').and_then(|(named, after)| Some((named, after.parse().ok()?)));
+    let (named, after) = requested.ok_or_else(|| {
+        error_response(StatusCode::BAD_REQUEST, "the path must end with a transaction number", None)
     })?;
-    let segments = offers(handlers)
+    let segments = archive_sources(handlers)
         .get(named)
-        .and_then(|one| one.history.lock().segments_after(after, RUN_BYTES_TARGET));
+        .and_then(|source| source.history.lock().segments_after(after, RUN_BYTES_TARGET));
     let segments = segments.ok_or_else(|| {
-        refused(StatusCode::NOT_FOUND, "this node does not retain the next transaction", None)
+        error_response(StatusCode::NOT_FOUND, "this node does not retain the next transaction", None)
     })?;
     Ok(backup::send(move |out| run::write(&segments, out), backup::slot(handlers)?, permission, named))
 }

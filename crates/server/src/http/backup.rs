@@ -25,19 +25,19 @@ use samyama_session::security::CATCH_UP_TIMEOUT;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use super::access::Permission;
-use super::{Handlers, refused};
+use super::{Handlers, error_response};
 
 /// The maximum number of concurrent downloads. Each holds a thread and a view or log tail.
 pub const DOWNLOADS_MAX: usize = 4;
 /// A client that reads nothing for this long is disconnected.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 const PIECE_BYTES_MAX: usize = 256 * 1024;
 /// The response header for a stopped database: `term/node/index`, or empty if the log has no entries.
 const LAST_ENTRY: &str = "x-samyama-last-entry";
 /// The response header for a running database, in microseconds since the Unix epoch.
 const COMMIT_TIME: &str = "x-samyama-commit-time";
 
-type Refusal = Response<Full<Bytes>>;
+type Rejection = Response<Full<Bytes>>;
 
 enum DatabaseCopy {
     /// With the commit time of its last transaction, in microseconds since 1970.
@@ -45,11 +45,11 @@ enum DatabaseCopy {
     Stopped(StoppedCopy),
 }
 
-pub async fn answer(
+pub async fn respond(
     handlers: &Handlers,
     permission: Permission,
     named: &str,
-) -> Result<Response<Download>, Refusal> {
+) -> Result<Response<Download>, Rejection> {
     let slot = slot(handlers)?;
     let copy = find(&handlers.node_context, named).await?;
     let header = match &copy {
@@ -58,18 +58,18 @@ pub async fn answer(
         }
         DatabaseCopy::Running(_, commit_us) => (COMMIT_TIME, Some(commit_us.to_string())),
     };
-    let value =
-        HeaderValue::try_from(header.1.unwrap_or_default()).map_err(|error| not_now(&error.to_string()))?;
+    let value = HeaderValue::try_from(header.1.unwrap_or_default())
+        .map_err(|error| unavailable(&error.to_string()))?;
     let mut response = send(move |out| copy.write(out), slot, permission, named);
     response.headers_mut().insert(header.0, value);
     Ok(response)
 }
 
 #[expect(clippy::result_large_err, reason = "a rejection is no larger than the response that it replaces")]
-pub(super) fn slot(handlers: &Handlers) -> Result<OwnedSemaphorePermit, Refusal> {
+pub(super) fn slot(handlers: &Handlers) -> Result<OwnedSemaphorePermit, Rejection> {
     Arc::clone(&handlers.downloads)
         .try_acquire_owned()
-        .map_err(|_| not_now("too many backups are in progress on this node"))
+        .map_err(|_| unavailable("too many backups are in progress on this node"))
 }
 
 /// Streams the output of `write` in the background while the user remains authorized.
@@ -98,41 +98,44 @@ pub(super) fn send(
     tokio::spawn(async move {
         while let Some(piece) = encoded.recv().await
             && permission.check().is_ok()
-            && sender.send_timeout(piece, SILENCE_MAX).await.is_ok()
+            && sender.send_timeout(piece, STALL_TIMEOUT).await.is_ok()
         {}
     });
     Response::new(Download(pieces))
 }
 
-async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, Refusal> {
+async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, Rejection> {
     if !node_context.system().catch_up(CATCH_UP_TIMEOUT).await {
-        return Err(not_now("this node cannot reach the leader of `system`"));
+        return Err(unavailable("this node cannot reach the leader of `system`"));
     }
-    if let Some(database) = node_context.databases().into_iter().find(|one| *one.bookmark_prefix == *named) {
+    if let Some(database) =
+        node_context.databases().into_iter().find(|database| *database.bookmark_prefix == *named)
+    {
         return newest_view(node_context, &database).await;
     }
     let catalog = node_context.catalog();
-    let record =
-        catalog.standard_databases().find(|one| *bookmark_prefix(&one.wanted.name, one.group) == *named);
-    let record = record.ok_or_else(|| refused(StatusCode::GONE, "there is no such database", None))?;
+    let record = catalog
+        .standard_databases()
+        .find(|record| *bookmark_prefix(&record.wanted.name, record.group) == *named);
+    let record = record.ok_or_else(|| error_response(StatusCode::GONE, "there is no such database", None))?;
     let bytes_max = node_context.memory.headroom().max(0).cast_unsigned() / DOWNLOADS_MAX as u64;
     let copy = match node_context.replicas() {
         Some(replicas) => replicas.stopped_copy(record.group, bytes_max).await,
         None => Ok(None),
     };
-    let copy = copy.map_err(|error| not_now(&error.to_string()))?;
+    let copy = copy.map_err(|error| unavailable(&error.to_string()))?;
     copy.map(DatabaseCopy::Stopped)
-        .ok_or_else(|| refused(StatusCode::NOT_FOUND, "this node has no replica", None))
+        .ok_or_else(|| error_response(StatusCode::NOT_FOUND, "this node has no replica", None))
 }
 
-async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<DatabaseCopy, Refusal> {
-    let index = database.read_index().await.map_err(|error| not_now(&error.to_string()))?;
+async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<DatabaseCopy, Rejection> {
+    let index = database.read_index().await.map_err(|error| unavailable(&error.to_string()))?;
     let published = database.published();
-    if let Some(why) = node_context.replicas().and_then(|replicas| replicas.quarantined(database.group)) {
-        return Err(not_now(&format!("its replica is quarantined, because {why}")));
+    if let Some(reason) = node_context.replicas().and_then(|replicas| replicas.quarantined(database.group)) {
+        return Err(unavailable(&format!("its replica is quarantined, because {reason}")));
     }
     if published.is_closed || published.index < published.needed_for(index) {
-        return Err(not_now("its replica is being closed, or is catching up"));
+        return Err(unavailable("its replica is being closed, or is catching up"));
     }
     let position = database.replica.history.lock().position(published.view.transaction_number());
     // If the history has evicted the transaction, the current time is the only known upper bound on its
@@ -143,8 +146,8 @@ async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<
     ))
 }
 
-fn not_now(why: &str) -> Refusal {
-    refused(StatusCode::SERVICE_UNAVAILABLE, why, None)
+fn unavailable(reason: &str) -> Rejection {
+    error_response(StatusCode::SERVICE_UNAVAILABLE, reason, None)
 }
 
 impl DatabaseCopy {

@@ -59,7 +59,7 @@ PyPI and an npm registry.</p>
 ";
 
 /// Handles `GET /`: redirects browsers to the console and serves the discovery document to other clients.
-pub fn entrance(handlers: &Handlers, request: &Request<Incoming>) -> Response<Full<Bytes>> {
+pub fn serve_root(handlers: &Handlers, request: &Request<Incoming>) -> Response<Full<Bytes>> {
     let accepted = header(request.headers(), ACCEPT);
     let mut response = if accepted.contains("text/html") {
         redirect()
@@ -78,7 +78,7 @@ pub fn redirect() -> Response<Full<Bytes>> {
 }
 
 /// Handles requests under `/console/`.
-pub async fn answer(handlers: &Handlers, request: &Request<Incoming>, name: &str) -> Response<Full<Bytes>> {
+pub async fn respond(handlers: &Handlers, request: &Request<Incoming>, name: &str) -> Response<Full<Bytes>> {
     if name == SETTINGS {
         return json(settings(handlers, header(request.headers(), HOST)));
     }
@@ -118,7 +118,7 @@ fn settings(handlers: &Handlers, host: &str) -> String {
         "version": env!("CARGO_PKG_VERSION"),
         "node": handlers.node_context.settings.node,
         "bolt": bolt_address(handlers, host),
-        "logon": handlers.node_context.security.requires_logon(),
+        "logon": handlers.node_context.security.requires_login(),
         "tls": match handlers.encryption.for_clients() {
             TlsUse::Required => "required",
             TlsUse::Optional => "optional",
@@ -162,7 +162,7 @@ fn is_file_name(name: &str) -> bool {
 /// Returns a file in the smallest encoding that the browser accepts. Returns None if there is no such file.
 async fn file(directory: &Path, name: &str, accepted: &str) -> Option<Response<Full<Bytes>>> {
     for (encoding, ending) in [("br", ".br"), ("gzip", ".gz")] {
-        let is_accepted = accepted.split(',').any(|one| one.trim() == encoding);
+        let is_accepted = accepted.split(',').any(|token| token.trim() == encoding);
         if is_accepted && let Ok(bytes) = read_shared(directory.join(format!("{name}{ending}"))).await {
             let mut response = content(name, bytes);
             response.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static(encoding));
@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_name_leads_out_of_the_directory() {
+    fn path_traversal_is_rejected() {
         for inside in ["index.html", "assets/index-Bx_3-a.js", "a/b/c.png"] {
             assert!(is_file_name(inside), "{inside}");
         }

@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::access::RequestOrigin;
-use super::{Handlers, json, refused, text};
+use super::{Handlers, error_response, json, text};
 
 pub const PATH: &str = "/members/";
 const BODY_BYTES_MAX: usize = 16 << 10;
@@ -44,7 +44,7 @@ struct Remove {
     id: u64,
 }
 
-pub async fn answer(
+pub async fn respond(
     handlers: &Handlers,
     origin: &RequestOrigin,
     step: &str,
@@ -54,20 +54,24 @@ pub async fn answer(
     let body = match tokio::time::timeout(BODY_TIMEOUT, reading).await {
         Ok(Ok(body)) => body.to_bytes(),
         Ok(Err(error)) => {
-            return refused(StatusCode::BAD_REQUEST, &format!("the body cannot be read: {error}"), None);
+            return error_response(
+                StatusCode::BAD_REQUEST,
+                &format!("the body cannot be read: {error}"),
+                None,
+            );
         }
         Err(_) => {
-            let why = format!("the body did not arrive within {BODY_TIMEOUT:?}");
-            return refused(StatusCode::REQUEST_TIMEOUT, &why, None);
+            let reason = format!("the body did not arrive within {BODY_TIMEOUT:?}");
+            return error_response(StatusCode::REQUEST_TIMEOUT, &reason, None);
         }
     };
-    if let Err(refusal) = origin.check(handlers).await {
-        return refusal;
+    if let Err(rejection) = origin.check(handlers).await {
+        return rejection;
     }
     let change = match read(step, &body) {
         Some(Ok(change)) => change,
         Some(Err(error)) => {
-            return refused(StatusCode::BAD_REQUEST, &format!("invalid request body: {error}"), None);
+            return error_response(StatusCode::BAD_REQUEST, &format!("invalid request body: {error}"), None);
         }
         None => {
             return text(
@@ -77,29 +81,29 @@ pub async fn answer(
         }
     };
     let raft = &handlers.node_context.system().raft;
-    let taking = match handlers.node_context.replicas() {
+    let applying = match handlers.node_context.replicas() {
         Some(replicas) => replicas.change_cluster(change),
         None => raft.change_members(change),
     };
-    let error = match taking.await {
+    let error = match applying.await {
         Ok(()) => return json(json!({ "done": true }).to_string()),
         Err(error) => error,
     };
-    let why = error.to_string();
+    let reason = error.to_string();
     match error {
         ChangeError::NotLeader { leader } => {
             let status = raft.status();
-            refused(
+            error_response(
                 StatusCode::CONFLICT,
-                &why,
+                &reason,
                 status.members.iter().find(|member| Some(member.id) == leader),
             )
         }
-        ChangeError::Rejected(_) => refused(StatusCode::BAD_REQUEST, &why, None),
+        ChangeError::Rejected(_) => error_response(StatusCode::BAD_REQUEST, &reason, None),
         ChangeError::NotNow(_) | ChangeError::Fatal(_) => {
-            refused(StatusCode::SERVICE_UNAVAILABLE, &why, None)
+            error_response(StatusCode::SERVICE_UNAVAILABLE, &reason, None)
         }
-        ChangeError::Unknown(_) => refused(StatusCode::GATEWAY_TIMEOUT, &why, None),
+        ChangeError::Unknown(_) => error_response(StatusCode::GATEWAY_TIMEOUT, &reason, None),
     }
 }
 

@@ -77,8 +77,10 @@ impl<'a> MetricsPage<'a> {
     }
 
     fn each_histogram(&mut self, name: &'static str, of: fn(&Measured<'a>) -> &'a Histogram) {
-        self.exposition
-            .add(name, self.databases.iter().map(|one| (one.labels(None), Sample::histogram([of(one)]))));
+        self.exposition.add(
+            name,
+            self.databases.iter().map(|database| (database.labels(None), Sample::histogram([of(database)]))),
+        );
     }
 }
 
@@ -88,7 +90,7 @@ fn read(counter: &AtomicU64) -> u64 {
 
 pub fn page(handlers: &Handlers, exposition: Exposition) -> String {
     let open = handlers.node_context.databases();
-    let databases = open.iter().filter(|one| !one.is_composite()).map(|database| Measured {
+    let databases = open.iter().filter(|database| !database.is_composite()).map(|database| Measured {
         database,
         status: database.raft.status(),
         published: database.published(),
@@ -159,7 +161,7 @@ fn quarantine(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     let (system, catalog) = (handlers.node_context.system(), handlers.node_context.catalog());
     let all = catalog
         .standard_databases()
-        .map(|one| (&one.wanted.name, one.group))
+        .map(|record| (&record.wanted.name, record.group))
         .chain([(&system.name, system.group)]);
     let values =
         all.map(|(name, group)| (&**name, u64::from(handlers.node_context.quarantined(group).is_some())));
@@ -184,7 +186,7 @@ fn writer(page: &mut MetricsPage<'_>) {
     page.each("writer_conflicts_total", |of| read(&of.database.writer.metrics.conflicts));
     page.each("writer_deadlocks_total", |of| read(&of.database.writer.metrics.deadlocks));
     page.each("writer_pool_runs_total", |of| read(&of.database.writer.metrics.pool_runs));
-    page.each("writer_refused_entries_total", |of| read(&of.database.writer.metrics.refused_entries));
+    page.each("writer_refused_entries_total", |of| read(&of.database.writer.metrics.rejected_entries));
     page.each("writer_unknown_outcomes_total", |of| read(&of.database.writer.metrics.unknown_outcomes));
     page.each("writer_entries_in_flight", |of| read(&of.database.commits.entries_in_flight));
     page.each("writer_bytes_in_flight", |of| read(&of.database.commits.bytes_in_flight));
@@ -258,7 +260,7 @@ fn clients(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     page.labelled("transactions_total", "outcome", outcomes);
     page.value("bolt_connections_open", read(&handlers.node_context.connections.open));
     page.value("bolt_connections_accepted_total", read(&handlers.node_context.connections.accepted));
-    page.value("bolt_connections_refused_total", read(&handlers.node_context.connections.refused));
+    page.value("bolt_connections_refused_total", read(&handlers.node_context.connections.rejected));
     page.value("bolt_connections_forwarded_total", read(&handlers.node_context.connections.forwarded_in));
 }
 
@@ -289,12 +291,12 @@ fn process(page: &mut MetricsPage<'_>, lifecycle: &Lifecycle, memory: &MemoryMan
         lifecycle.started_at.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs()),
     );
     page.value("start_percent", started_percent);
-    let of = memory.figures();
+    let of = memory.stats();
     page.value("memory_limit_bytes", of.bytes_max);
     page.value("memory_used_bytes", of.used_bytes);
     page.value("memory_taken_bytes", of.taken_bytes);
 
-    let kinds = [("statements", of.refused), ("graph", of.growth_refused)];
+    let kinds = [("statements", of.rejected), ("graph", of.growth_rejected)];
     page.labelled("memory_refusals_total", "wanted_by", kinds);
     page.value("panics_total", panics::count());
 

@@ -59,8 +59,8 @@ use self::exposition::Exposition;
 use self::query::HttpClient;
 pub use self::query::Queries;
 use self::routes::{GetRoute, PostRoute, Route};
-use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
-use crate::keepalive::notice_lost_peers;
+use crate::encryption::{AcceptError, AcceptedStream, Encryption, end_with};
+use crate::keepalive::enable_keepalive;
 use crate::limits::HTTP_CONNECTIONS_MAX;
 use crate::starting::Starting;
 use crate::statements::StatementMetrics;
@@ -81,7 +81,7 @@ const TLS_REQUIRED: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain
 const NOT_SERVED: &str = "this node does not serve that database\n";
 
 /// A response with a complete or streaming body.
-type Answer = Response<Either<Full<Bytes>, UnsyncBoxBody<Bytes, std::io::Error>>>;
+type HttpResponse = Response<Either<Full<Bytes>, UnsyncBoxBody<Bytes, std::io::Error>>>;
 
 /// State shared by the request handlers.
 pub struct Handlers {
@@ -143,28 +143,29 @@ impl HttpState {
 /// Serves requests until the runtime ends.
 pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
     let acceptor = Acceptor::new(listener, "an HTTP connection");
-    let refusals = Arc::new(LogThrottle::default());
+    let rejections = Arc::new(LogThrottle::default());
     let isolation = &http_state.isolation;
     let slots = Arc::new(AddressSlots::default());
     loop {
         let stream = acceptor.next().await;
         // Disable Nagle's algorithm so that the last chunk is not delayed.
         drop(stream.set_nodelay(true));
-        notice_lost_peers(&stream);
+        enable_keepalive(&stream);
         let peer = stream.peer_addr().ok();
         let client = Arc::new(HttpClient {
             peer,
             slot: slots.arrive(peer, HTTP_CONNECTIONS_MAX),
-            logged_on: Default::default(),
+            logged_in: Default::default(),
         });
         let [watched, served, owner] = [&client; 3].map(Arc::clone);
         let class = move || {
-            watched.logged_on.lock().as_ref().map_or(watched.slot.class(), |connection| connection.class())
+            watched.logged_in.lock().as_ref().map_or(watched.slot.class(), |connection| connection.class())
         };
-        let (http_state, refusals) = (Arc::clone(&http_state), Arc::clone(&refusals));
+        let (http_state, rejections) = (Arc::clone(&http_state), Arc::clone(&rejections));
         let serving = async move {
             if let Err(error) = serve_client(stream, &served, &http_state).await {
-                let suppressed = matches!(error, Unopened::Refused(_)).then(|| refusals.due()).flatten();
+                let suppressed =
+                    matches!(error, AcceptError::Rejected(_)).then(|| rejections.due()).flatten();
                 match suppressed {
                     Some(suppressed) => tracing::info!(suppressed, %error, "HTTP connection closed"),
                     None => tracing::debug!(%error, "HTTP connection closed"),
@@ -182,39 +183,39 @@ async fn serve_client(
     stream: TcpStream,
     client: &HttpClient,
     http_state: &Arc<HttpState>,
-) -> Result<(), Unopened> {
+) -> Result<(), AcceptError> {
     let peer = client.peer;
     // There is no throttling during startup.
     let throttle = http_state.handlers.get().map(|handlers| &handlers.node_context.security.throttle);
     if let Some(throttle) = throttle {
         throttle.pause(peer).await;
     }
-    let served = converse(stream, client, http_state).await;
+    let served = serve_http(stream, client, http_state).await;
     if let (Some(throttle), Ok(false) | Err(_)) = (throttle, &served) {
-        throttle.note(peer);
+        throttle.record(peer);
     }
     served.map(drop)
 }
 
 /// Returns whether the client spoke HTTP.
-async fn converse(
+async fn serve_http(
     stream: TcpStream,
     client: &HttpClient,
     http_state: &Arc<HttpState>,
-) -> Result<bool, Unopened> {
+) -> Result<bool, AcceptError> {
     match http_state.encryption.open(stream, HEAD_TIMEOUT).await? {
         AcceptedStream::Plain(stream) => Ok(serve_requests(stream, client, http_state).await),
         AcceptedStream::Encrypted(stream) => Ok(serve_requests(stream, client, http_state).await),
         AcceptedStream::NoTls(stream) => {
             end_with(stream, &TLS_ALERT).await?;
-            Err(Unopened::Refused(
+            Err(AcceptError::Rejected(
                 "a client attempted TLS, which is not enabled on this node; use http://".into(),
             ))
         }
         AcceptedStream::TlsMissing(stream) => {
             end_with(stream, TLS_REQUIRED.as_bytes()).await?;
-            let why = "a client connected without TLS, which this node requires; use https://";
-            Err(Unopened::Refused(why.into()))
+            let reason = "a client connected without TLS, which this node requires; use https://";
+            Err(AcceptError::Rejected(reason.into()))
         }
     }
 }
@@ -228,15 +229,15 @@ async fn serve_requests(
     let service = service_fn(|request| {
         let http_state = Arc::clone(http_state);
         async move {
-            let answering = pin!(async {
+            let handler = pin!(async {
                 failpoints::pass(Failpoint::Http);
-                answer(&http_state, request, client).await
+                respond(&http_state, request, client).await
             });
             // Unwind-safe because handlers are stateless.
-            let answered = panics::contained_future(answering).await;
-            Ok::<_, Infallible>(answered.unwrap_or_else(|id| {
-                let what = format!("internal error; see {id} in the server log\n");
-                text(StatusCode::INTERNAL_SERVER_ERROR, what).map(Either::Left)
+            let handled = panics::contained_future(handler).await;
+            Ok::<_, Infallible>(handled.unwrap_or_else(|id| {
+                let message = format!("internal error; see {id} in the server log\n");
+                text(StatusCode::INTERNAL_SERVER_ERROR, message).map(Either::Left)
             }))
         }
     });
@@ -245,14 +246,14 @@ async fn serve_requests(
     // hyper stops reading while it has bytes of a later request, and would then miss a disconnect.
     let (mut received, writer) = tokio::io::split(stream);
     let (reader, mut read_ahead) = tokio::io::simplex(HEAD_BYTES_MAX);
-    let leaving = async {
+    let disconnected = async {
         drop(tokio::io::copy(&mut received, &mut read_ahead).await);
         drop(read_ahead.shutdown().await);
         tokio::time::sleep(LAST_BYTES_TIMEOUT).await;
     };
     tokio::select! {
         biased;
-        () = leaving => true,
+        () = disconnected => true,
         () = client.revoked() => true,
         served = http.serve_connection(TokioIo::new(tokio::io::join(reader, writer)), service) => {
             served.err().is_none_or(|error| !error.is_parse())
@@ -260,7 +261,11 @@ async fn serve_requests(
     }
 }
 
-async fn answer(http_state: &Arc<HttpState>, request: Request<Incoming>, client: &HttpClient) -> Answer {
+async fn respond(
+    http_state: &Arc<HttpState>,
+    request: Request<Incoming>,
+    client: &HttpClient,
+) -> HttpResponse {
     let (route, variable) = Route::of(request.method(), request.uri().path());
     let Some(handlers) = http_state.handlers.get() else {
         return match route {
@@ -271,17 +276,17 @@ async fn answer(http_state: &Arc<HttpState>, request: Request<Incoming>, client:
         };
     };
     if let Route::Query(endpoint) = route {
-        return Box::pin(query::answer(handlers, client, endpoint, &variable, request)).await;
+        return Box::pin(query::respond(handlers, client, endpoint, &variable, request)).await;
     }
     // These responses are not charged to a user, so only the slots bound their memory.
-    if client.logged_on.lock().take().is_some() {
+    if client.logged_in.lock().take().is_some() {
         client.slot.reacquire(HTTP_CONNECTIONS_MAX);
     }
     let peer = client.peer;
     let origin = RequestOrigin::of(&request, route, peer);
     let permission = match origin.check(handlers).await {
         Ok(permission) => permission,
-        Err(refusal) => return refusal.map(Either::Left),
+        Err(rejection) => return rejection.map(Either::Left),
     };
     let response = match route {
         Route::Get(Some(route)) => get(http_state, handlers, route, &variable, &request).await,
@@ -293,18 +298,18 @@ async fn answer(http_state: &Arc<HttpState>, request: Request<Incoming>, client:
         Route::Post(route @ Some(PostRoute::Archive | PostRoute::History))
             if handlers.repeated.was_audited(permission.user(), peer, (route, &variable)) =>
         {
-            return admin::answer(handlers, (&origin, permission), route, &variable, request).await;
+            return admin::respond(handlers, (&origin, permission), route, &variable, request).await;
         }
         Route::Post(route) => {
-            let (user, what) = (permission.user().to_owned(), format!("POST {}", request.uri().path()));
+            let (user, message) = (permission.user().to_owned(), format!("POST {}", request.uri().path()));
             let audit = &handlers.node_context.security.audit;
             // A change continues after a disconnect, in which case no second audit record is written.
-            audit.note(Event::Administration, Actor::new(&user, peer), &what);
-            let response = admin::answer(handlers, (&origin, permission), route, &variable, request).await;
-            audit.note(
+            audit.record(Event::Administration, Actor::new(&user, peer), &message);
+            let response = admin::respond(handlers, (&origin, permission), route, &variable, request).await;
+            audit.record(
                 Event::Administration,
                 Actor::new(&user, peer),
-                &format!("{what}: {}", response.status()),
+                &format!("{message}: {}", response.status()),
             );
             return response;
         }
@@ -324,8 +329,8 @@ fn while_starting(http_state: &HttpState, route: Route) -> Response<Full<Bytes>>
             metrics_text(metrics::starting_page(&http_state.starting, http_state.exposition()))
         }
         _ => {
-            let why = format!("not ready: the node is starting: {}\n", http_state.starting.describe());
-            text(StatusCode::SERVICE_UNAVAILABLE, why)
+            let reason = format!("not ready: the node is starting: {}\n", http_state.starting.describe());
+            text(StatusCode::SERVICE_UNAVAILABLE, reason)
         }
     }
 }
@@ -337,34 +342,36 @@ async fn get(
     variable: &str,
     request: &Request<Incoming>,
 ) -> Response<Full<Bytes>> {
-    let found =
-        |page: Option<String>, why: &str| page.map_or_else(|| text(StatusCode::NOT_FOUND, why.into()), json);
+    let found = |page: Option<String>, reason: &str| {
+        page.map_or_else(|| text(StatusCode::NOT_FOUND, reason.into()), json)
+    };
     match route {
         GetRoute::Metrics => scrape(Arc::clone(http_state)).await,
         GetRoute::Live => text(StatusCode::OK, "live\n".into()),
         GetRoute::Ready => match status::not_ready(handlers, database_name(request)).await {
             None => text(StatusCode::OK, "ready\n".into()),
-            Some(why) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {why}\n")),
+            Some(reason) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n")),
         },
         GetRoute::Status => json(status::page(handlers)),
-        GetRoute::Fingerprints => {
-            found(served(handlers, request).map(|one| status::fingerprints(handlers, &one)), NOT_SERVED)
-        }
+        GetRoute::Fingerprints => found(
+            served(handlers, request).map(|database| status::fingerprints(handlers, &database)),
+            NOT_SERVED,
+        ),
         GetRoute::LogEntry => found(
-            served(handlers, request).and_then(|one| status::trace(&one, variable)),
+            served(handlers, request).and_then(|database| status::trace(&database, variable)),
             "no trace for that entry: request a recent index from the leader of its term\n",
         ),
         GetRoute::Probe(probe) => discovery::probe(handlers, probe, variable).await,
         GetRoute::ClusterStatus => discovery::cluster_status(handlers, variable).await,
-        GetRoute::Root => console::entrance(handlers, request),
+        GetRoute::Root => console::serve_root(handlers, request),
         GetRoute::ConsoleRedirect => console::redirect(),
-        GetRoute::Console => console::answer(handlers, request, variable).await,
+        GetRoute::Console => console::respond(handlers, request, variable).await,
     }
 }
 
 /// Returns the value of `?database=`. Database names never need URL escaping.
 fn database_name(request: &Request<Incoming>) -> Option<&str> {
-    request.uri().query()?.split('&').find_map(|one| one.strip_prefix("database="))
+    request.uri().query()?.split('&').find_map(|pair| pair.strip_prefix("database="))
 }
 
 /// Returns the database that a request names, or else the default one, if this node serves it.
@@ -399,9 +406,9 @@ fn text(status: StatusCode, body: String) -> Response<Full<Bytes>> {
 }
 
 /// Returns a JSON error response, including the leader if the request must be redirected.
-fn refused(code: StatusCode, why: &str, leader: Option<&MemberStatus>) -> Response<Full<Bytes>> {
+fn error_response(code: StatusCode, reason: &str, leader: Option<&MemberStatus>) -> Response<Full<Bytes>> {
     let body = serde_json::json!({
-        "error": why,
+        "error": reason,
         "leader": leader.map(|leader| leader.id),
         "http": leader.map(|leader| leader.address.http.as_str()),
     });

@@ -13,13 +13,13 @@ use samyama_session::node::databases::seeds;
 use tokio::sync::mpsc;
 
 use super::access::RequestOrigin;
-use super::{Handlers, json, refused};
+use super::{Handlers, error_response, json};
 
 /// A client that sends nothing for this long is disconnected.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 const PIECES_QUEUED_MAX: usize = 16;
 
-pub async fn answer(
+pub async fn respond(
     handlers: &Handlers,
     origin: &RequestOrigin,
     mut body: Incoming,
@@ -35,23 +35,23 @@ pub async fn answer(
         panics::contained(|| seeds::read(BodyReader { pieces, piece: Bytes::new() }, &memory))
     });
     // If the body ends early, the reader reports a truncated graph.
-    while let Ok(Some(Ok(frame))) = tokio::time::timeout(SILENCE_MAX, body.frame()).await {
+    while let Ok(Some(Ok(frame))) = tokio::time::timeout(STALL_TIMEOUT, body.frame()).await {
         // Drain the body even if the reader failed, because the client reads the response only after sending
         // everything.
         drop(sender.send(frame.into_data().unwrap_or_default()).await);
     }
     drop(sender);
-    if let Err(refusal) = origin.check(handlers).await {
-        return refusal;
+    if let Err(rejection) = origin.check(handlers).await {
+        return rejection;
     }
     match reading.await {
         Ok(Ok(Ok(seed))) => {
             json(serde_json::json!({ "seed": handlers.node_context.seeds.keep(seed) }).to_string())
         }
         Ok(Ok(Err(error))) => {
-            refused(StatusCode::BAD_REQUEST, &format!("the seed was rejected: {error}"), None)
+            error_response(StatusCode::BAD_REQUEST, &format!("the seed was rejected: {error}"), None)
         }
-        _ => refused(StatusCode::INTERNAL_SERVER_ERROR, "internal error; see the server log", None),
+        _ => error_response(StatusCode::INTERNAL_SERVER_ERROR, "internal error; see the server log", None),
     }
 }
 

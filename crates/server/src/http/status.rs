@@ -20,7 +20,7 @@ pub fn page(handlers: &Handlers) -> String {
     let (database, lifecycle) = (handlers.node_context.system(), &handlers.node_context.lifecycle);
     let status = database.raft.status();
     let mut others = handlers.node_context.databases();
-    others.retain(|one| one.group != database.group && !one.is_composite());
+    others.retain(|other| other.group != database.group && !other.is_composite());
     let mut page = json!({
         "id": status.id,
         "cluster_id": status.cluster_id,
@@ -28,10 +28,10 @@ pub fn page(handlers: &Handlers) -> String {
         "shortage": status.shortage,
         "memory_is_full": handlers.node_context.memory.is_full(),
         "sync_pending_ms": status.sync_pending_ms,
-        "fatal": lifecycle.failure().map(|why| why.to_string()).or_else(|| status.fatal.clone()),
+        "fatal": lifecycle.failure().map(|reason| reason.to_string()).or_else(|| status.fatal.clone()),
         "draining": lifecycle.is_draining(),
         "quarantined": handlers.node_context.quarantined(GroupId::SYSTEM).as_deref(),
-        "databases": others.iter().map(|one| replica(one, &one.raft.status())).collect::<Vec<_>>(),
+        "databases": others.iter().map(|other| replica(other, &other.raft.status())).collect::<Vec<_>>(),
         "is_placement_pending": !handlers.node_context.catalog().is_placed_on(&status.members),
         "listed": listed(handlers),
         "membership_state": membership_state_name(&status.membership_state),
@@ -42,8 +42,8 @@ pub fn page(handlers: &Handlers) -> String {
         "procedures_hash": handlers.procedures_hash,
         "version": env!("CARGO_PKG_VERSION"),
     });
-    if let (Value::Object(page), Value::Object(of_system)) = (&mut page, replica(database, &status)) {
-        page.extend(of_system);
+    if let (Value::Object(page), Value::Object(system_status)) = (&mut page, replica(database, &status)) {
+        page.extend(system_status);
     }
     page.to_string()
 }
@@ -149,9 +149,9 @@ fn membership_state_name(membership_state: &MembershipState) -> &'static str {
 /// that the node hosts or should host.
 pub async fn not_ready(handlers: &Handlers, only: Option<&str>) -> Option<String> {
     let (node_context, lifecycle) = (&handlers.node_context, &handlers.node_context.lifecycle);
-    let failure = lifecycle.failure().map(|why| format!("the node has failed: {why}"));
+    let failure = lifecycle.failure().map(|reason| format!("the node has failed: {reason}"));
     let stopping = || lifecycle.is_draining().then(|| "the node is stopping".to_owned());
-    if let Some(reason) = failure.or_else(|| node_context.no_member()).or_else(stopping) {
+    if let Some(reason) = failure.or_else(|| node_context.not_a_member()).or_else(stopping) {
         return Some(reason);
     }
     if let Some(name) = only {
@@ -172,13 +172,13 @@ pub async fn not_ready(handlers: &Handlers, only: Option<&str>) -> Option<String
         return Some(reason);
     }
     let catalog = node_context.catalog();
-    if !catalog.is_initialised() {
+    if !catalog.is_initialized() {
         return unusable(node_context, DatabaseLookup::Unknown).await;
     }
-    let judge = async |name: &Arc<str>| {
+    let check_database = async |name: &Arc<str>| {
         Some(format!("database {name}: {}", unusable(node_context, node_context.database(name)).await?))
     };
-    let reasons = join_all(catalog.databases.keys().map(judge)).await;
+    let reasons = join_all(catalog.databases.keys().map(check_database)).await;
     let mut reasons = reasons.into_iter().flatten();
     let (first, others) = (reasons.next()?, reasons.count());
     Some(if others == 0 { first } else { format!("{first}; and {others} more") })
@@ -203,19 +203,19 @@ async fn unusable_part(node_context: &NodeContext, composite: &str) -> Option<St
 
 /// Returns why this node cannot serve linearizable reads of a database that it hosts or should host.
 async fn unusable(node_context: &NodeContext, named: DatabaseLookup) -> Option<String> {
-    let quarantined = |why| format!("the local replica is quarantined, because {why}");
+    let quarantined = |reason| format!("the local replica is quarantined, because {reason}");
     let database = match named {
         DatabaseLookup::Open(database) => database,
         DatabaseLookup::Unknown => {
             return Some("the new cluster is waiting for all initial members to connect".into());
         }
         DatabaseLookup::Opening(_) => return Some("this node is opening or receiving it".into()),
-        DatabaseLookup::Quarantined(_, why) => return Some(quarantined(why)),
+        DatabaseLookup::Quarantined(_, reason) => return Some(quarantined(reason)),
         DatabaseLookup::Elsewhere(_) | DatabaseLookup::Stopped | DatabaseLookup::Missing => return None,
     };
     let status = database.raft.status();
-    if let Some(why) = node_context.quarantined(database.group) {
-        return Some(quarantined(why));
+    if let Some(reason) = node_context.quarantined(database.group) {
+        return Some(quarantined(reason));
     }
     if let Some(fatal) = &status.fatal {
         return Some(format!("the node has failed: {fatal}"));

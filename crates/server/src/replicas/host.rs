@@ -67,7 +67,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         let replica = reconciler::replica(&self.config, &self.memory);
         if let Some(data) = self.node_context.upgrade().and_then(|node| node.settings.data_directory.clone())
         {
-            replica.keep_vector_indexes_in(data, ["groups", &group.to_string(), "vectors"].iter().collect());
+            replica.set_vector_directory(data, ["groups", &group.to_string(), "vectors"].iter().collect());
         }
         self.states.lock().insert(group, Arc::clone(&replica));
         let known = self.node_context.upgrade().zip(self.record(group));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use samyama_config::Config;
 use samyama_graph::View;
 use samyama_replica::catalog::DEFAULT_DATABASE;
-use samyama_session::controller::keep_placement;
+use samyama_session::controller::maintain_placement;
 use samyama_session::node::NodeContext;
 use samyama_session::node::databases::DatabaseLookup;
 use tokio::time::timeout;
@@ -27,32 +27,36 @@ pub async fn load_databases(
     tokio::spawn(end_with(Arc::clone(node_context.system()), Arc::clone(node_context)));
 
     let cluster = node_context.system().raft.status();
-    let is_only_voter = cluster.members.iter().filter(|one| one.voter).map(|one| one.id).eq([cluster.id]);
-    if seed.is_some() && (!is_only_voter || node_context.catalog().is_initialised()) {
+    let is_only_voter =
+        cluster.members.iter().filter(|member| member.voter).map(|member| member.id).eq([cluster.id]);
+    if seed.is_some() && (!is_only_voter || node_context.catalog().is_initialized()) {
         return Err(io::Error::other("only a new standalone node can start from a SEED file: remove it"));
     }
-    tokio::spawn(keep_placement(Arc::clone(node_context), seed.map(|seed| node_context.seeds.keep(seed))));
-    if is_only_voter && !node_context.wait_until_initialised(BOOTSTRAP_TIMEOUT).await {
+    tokio::spawn(maintain_placement(
+        Arc::clone(node_context),
+        seed.map(|seed| node_context.seeds.keep(seed)),
+    ));
+    if is_only_voter && !node_context.wait_until_initialized(BOOTSTRAP_TIMEOUT).await {
         return Err(io::Error::other(
             "could not initialize the database `system`; set log.level to info for details",
         ));
     }
     reconcile(node_context, &config);
     tokio::spawn(follow_catalog(Arc::clone(node_context), Arc::clone(&config)));
-    node_context.keep_replicas(Arc::new(DatabaseHost::new(node_context, Arc::clone(&config))));
+    node_context.manage_replicas(Arc::new(DatabaseHost::new(node_context, Arc::clone(&config))));
     while let Some(replicas) = node_context.replicas()
         && timeout(START_POLL_INTERVAL, replicas.loaded()).await.is_err()
     {
-        starting.tell();
-        if let Some(why) = node_context.lifecycle.failure() {
-            return Err(io::Error::other(why.to_string()));
+        starting.log_progress();
+        if let Some(reason) = node_context.lifecycle.failure() {
+            return Err(io::Error::other(reason.to_string()));
         }
     }
     starting.end()?;
     match node_context.database(DEFAULT_DATABASE) {
         // An embedded database has no other node to fall back on.
-        DatabaseLookup::Quarantined(_, why) if config.listen.bolt.is_empty() => {
-            Err(io::Error::other(format!("the database {DEFAULT_DATABASE} is quarantined, because {why}")))
+        DatabaseLookup::Quarantined(_, reason) if config.listen.bolt.is_empty() => {
+            Err(io::Error::other(format!("the database {DEFAULT_DATABASE} is quarantined, because {reason}")))
         }
         _ => Ok(()),
     }

@@ -35,7 +35,7 @@ pub(super) fn open(
     node_context.add(&database);
     // The catalog may have changed after the caller read it but before `follow_catalog` could see this
     // database.
-    note_access(node_context, &node_context.catalog());
+    update_access_modes(node_context, &node_context.catalog());
     tokio::spawn(end_with(database, Arc::clone(node_context)));
 }
 
@@ -55,7 +55,7 @@ pub fn reconcile(node_context: &Arc<NodeContext>, config: &Config) {
     let catalog = node_context.catalog();
     close_dropped(node_context, &catalog);
     open_new(node_context, config, &catalog);
-    note_access(node_context, &catalog);
+    update_access_modes(node_context, &catalog);
 }
 
 /// Returns the empty state of a replica, with the limit of its history.
@@ -113,7 +113,7 @@ fn open_new(node_context: &Arc<NodeContext>, config: &Config, catalog: &SystemCa
     }
 }
 
-fn note_access(node_context: &NodeContext, catalog: &SystemCatalog) {
+fn update_access_modes(node_context: &NodeContext, catalog: &SystemCatalog) {
     for database in node_context.databases() {
         database
             .replica
@@ -123,11 +123,11 @@ fn note_access(node_context: &NodeContext, catalog: &SystemCatalog) {
 
 /// Stops the node if a database's log fails.
 pub(crate) async fn end_with(database: Arc<Database>, node_context: Arc<NodeContext>) {
-    let why = database.raft.fatal().await;
+    let reason = database.raft.fatal().await;
     if node_context.lifecycle.is_draining() || !node_context.is_open(&database) {
         // A requested shutdown is not a failure.
         return;
     }
-    tracing::error!(database = %database.name, %why, "the node has failed and must be stopped");
-    node_context.lifecycle.end(Err(why));
+    tracing::error!(database = %database.name, %reason, "the node has failed and must be stopped");
+    node_context.lifecycle.end(Err(reason));
 }

@@ -35,14 +35,14 @@ pub const SETTINGS: &str = r#"{
 
 /// These tests run without Python, so they supply the procedure that initializes `system`.
 pub fn procedures() -> Arc<ProcedureRegistry> {
-    let native = Native { signature: "admin.reconcile(seed :: STRING)", ..Native::write(initialise) };
+    let native = Native { signature: "admin.reconcile(seed :: STRING)", ..Native::write(initialize) };
     Arc::new(
         ProcedureRegistry::new(vec![Arc::new(Sessionless(native.to_procedure()))])
-            .expect("there is one name"),
+            .expect("no duplicate names"),
     )
 }
 
-fn initialise(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn initialize(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let one = || Value::Integer(1);
     for (label, properties) in [
         ("Cluster", [("lastGroup", one()), ("voters", vec![one()].into())]),

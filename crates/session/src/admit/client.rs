@@ -12,7 +12,7 @@ use super::databases::{Databases, SessionDatabase};
 use super::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
 use crate::database::Database;
-use crate::failures::{self, of_compilation};
+use crate::failures::{self, from_compile_error};
 use crate::node::NodeContext;
 use crate::node::interrupt::Interrupt;
 use crate::node::resources::SessionClient;
@@ -49,12 +49,12 @@ impl ClientContext {
         let (info, principal) = (Arc::clone(&client.info), client.principal.clone());
         let interrupt = Arc::new(Interrupt::default());
         let registration = node_context.registry.enter(Arc::clone(&info), Arc::clone(&interrupt), connection);
-        registration.note_user(&principal);
+        registration.set_user(&principal);
         Self {
             databases: Databases::new(Arc::clone(node_context), registration.own_transaction(), client),
             registration,
             node_context: Arc::clone(node_context),
-            identity: Identity::new(&node_context.security.authority, principal, info.forwarded_by.is_some()),
+            identity: Identity::new(&node_context.security.lease, principal, info.forwarded_by.is_some()),
             unchecked: None,
             impersonated: None,
             info,
@@ -64,24 +64,24 @@ impl ClientContext {
     }
 
     pub(crate) async fn authenticate(&mut self, auth: Auth) -> Result<(), Failure> {
-        self.become_client(Principal::Nobody);
+        self.set_principal(Principal::Unauthenticated);
         let (security, origin) = (&self.node_context.security, self.origin());
-        let refused =
-            |failure| security.refused(auth.principal.as_deref().unwrap_or_default(), origin, failure);
-        if security.requires_logon() && !origin.is_forwarded && self.node_context.catalog().is_initialised() {
-            self.authorize(|| security.authority.check_lease()).await.map_err(refused)?;
+        let rejected =
+            |failure| security.rejected(auth.principal.as_deref().unwrap_or_default(), origin, failure);
+        if security.requires_login() && !origin.is_forwarded && self.node_context.catalog().is_initialized() {
+            self.authorize(|| security.lease.check_lease()).await.map_err(rejected)?;
         }
-        let principal = self.interrupt.guard(Box::pin(security.log_on(&auth, origin))).await??;
+        let principal = self.interrupt.guard(Box::pin(security.log_in(&auth, origin))).await??;
         if let Some(connection) = self.registration.connection() {
             let catalog = self.node_context.catalog();
             let tenant =
                 self.node_context.shares.tenant(&catalog, principal.system_rights(&catalog).as_ref(), SYSTEM);
-            let (logon, catalog) = (principal.clone(), Arc::clone(self.node_context.shared_catalog()));
-            let is_revoked = move || logon.user().is_some_and(|user| !user.is_current(&catalog.load()));
-            connection.assign(&tenant, Box::new(is_revoked)).map_err(refused)?;
+            let (login, catalog) = (principal.clone(), Arc::clone(self.node_context.shared_catalog()));
+            let is_revoked = move || login.user().is_some_and(|user| !user.is_current(&catalog.load()));
+            connection.assign(&tenant, Box::new(is_revoked)).map_err(rejected)?;
         }
         self.unchecked = matches!(principal, Principal::Claimed(_)).then_some(auth);
-        self.become_client(principal);
+        self.set_principal(principal);
         if let Some(connection) = self.registration.connection() {
             connection.yield_if_limited().await;
         }
@@ -90,7 +90,7 @@ impl ClientContext {
 
     pub(crate) async fn route(&mut self, request: RouteRequest) -> Result<RoutingTable, Failure> {
         check_member(&self.node_context)?;
-        self.note_impersonated(request.impersonated_user.as_deref());
+        self.set_impersonated(request.impersonated_user.as_deref());
         if self.identity.principal().user().is_some() {
             let system = &self.node_context.system().name;
             self.authorize(|| self.identity.security_context(system, request.impersonated_user.as_ref()))
@@ -100,38 +100,38 @@ impl ClientContext {
         if request.database.is_none() && self.acting_user(request.impersonated_user.as_ref()).is_some() {
             Box::pin(self.catch_up_with_system(None)).await?;
         }
-        let home = self.home_of_user(request.impersonated_user.as_ref());
+        let home = self.user_home_database(request.impersonated_user.as_ref());
         let name = request.database.or(home).unwrap_or_else(|| DEFAULT_DATABASE.into());
         self.wait_for_members(&name).await?;
         crate::admit::routing::table(&self.node_context, &request.routing, &name)
     }
 
-    pub(crate) fn become_client(&mut self, principal: Principal) {
-        self.registration.note_user(&principal);
+    pub(crate) fn set_principal(&mut self, principal: Principal) {
+        self.registration.set_user(&principal);
         self.databases = Databases::new(
             Arc::clone(&self.node_context),
             self.registration.own_transaction(),
             SessionClient { principal: principal.clone(), ..self.databases.client.clone() },
         );
         self.identity =
-            Identity::new(&self.node_context.security.authority, principal, self.identity.is_forwarded());
+            Identity::new(&self.node_context.security.lease, principal, self.identity.is_forwarded());
     }
 
     /// Returns whether authentication was enabled after this client connected without a password check.
-    pub(crate) fn has_to_log_on(&self, settings: &TransactionSettings) -> bool {
+    pub(crate) fn needs_login(&self, settings: &TransactionSettings) -> bool {
         let is_unauthorized = |failure: Failure| failure.code == codes::UNAUTHORIZED;
         self.unchecked.is_some() && self.security_context(settings).is_err_and(is_unauthorized)
     }
 
     /// Logs in with the credentials sent while authentication was disabled.
-    pub(crate) async fn log_on_late(&mut self) -> Result<(), Failure> {
+    pub(crate) async fn deferred_login(&mut self) -> Result<(), Failure> {
         match self.unchecked.clone() {
             Some(auth) => Box::pin(self.authenticate(auth)).await,
             None => Ok(()),
         }
     }
 
-    pub(crate) fn note_impersonated(&mut self, user: Option<&str>) {
+    pub(crate) fn set_impersonated(&mut self, user: Option<&str>) {
         // The name is not checked yet, and may be long.
         self.impersonated = user.map(|name| format!("{name:.256}"));
     }
@@ -145,15 +145,15 @@ impl ClientContext {
     pub(crate) fn audit_changes<T>(&self, outcome: &Result<T, Failure>) {
         if outcome.as_ref().err().is_none_or(|failure| failure.code == codes::COMMIT_FAILED) {
             for change in self.registration.own_transaction().take_changes() {
-                self.node_context.security.audit.note_change(self.actor(), &change);
+                self.node_context.security.audit.record_change(self.actor(), &change);
             }
         }
     }
 
     /// Audits a failure if it is a security rejection of this user.
-    pub(crate) fn note_refusal(&self, failure: &Failure) {
-        if failures::is_about_security(failure) {
-            self.node_context.security.audit.note(Event::Forbidden, self.actor(), &failure.message);
+    pub(crate) fn record_rejection(&self, failure: &Failure) {
+        if failures::is_security_failure(failure) {
+            self.node_context.security.audit.record(Event::Forbidden, self.actor(), &failure.message);
         }
     }
 
@@ -165,17 +165,17 @@ impl ClientContext {
 
     /// Rejects new work if the client must reauthenticate, or if the node has failed, is stopping or is not a
     /// cluster member.
-    pub(crate) fn check_in(&self) -> Result<(), Failure> {
-        if let Some(why) = self.node_context.lifecycle.failure() {
+    pub(crate) fn check_available(&self) -> Result<(), Failure> {
+        if let Some(reason) = self.node_context.lifecycle.failure() {
             return Err(match self.identity.principal() {
-                Principal::Program => failures::embedded_failed(&why),
-                _ => failures::server_failed(&why),
+                Principal::Program => failures::embedded_failed(&reason),
+                _ => failures::server_failed(&reason),
             });
         }
         if self.node_context.is_stopping() && self.info.forwarded_by.is_none() {
             return Err(failures::stopping());
         }
-        self.identity.check_logon()?;
+        self.identity.check_login()?;
         check_member(&self.node_context)
     }
 
@@ -224,20 +224,20 @@ impl ClientContext {
         parameters: &Arc<Map>,
     ) -> Result<Arc<Prepared>, Failure> {
         let plans = &database.plans;
-        let remembered =
-            database.replica.with_published(|published| plans.remembered(query, parameters, &published.view));
-        if let Some(prepared) = remembered {
+        let cached =
+            database.replica.with_published(|published| plans.cached(query, parameters, &published.view));
+        if let Some(prepared) = cached {
             return Ok(prepared);
         }
 
         let published = database.published();
         let preparing =
             Box::pin(plans.prepare(query, parameters, &published.view, Some(&settings.database.memory)));
-        self.interrupt.guard(preparing).await?.map_err(|error| of_compilation(&error))
+        self.interrupt.guard(preparing).await?.map_err(|error| from_compile_error(&error))
     }
 }
 
 /// Fails if this node is not a member of its cluster.
 fn check_member(node_context: &NodeContext) -> Result<(), Failure> {
-    node_context.no_member().map_or(Ok(()), |why| Err(failures::no_member(&why)))
+    node_context.not_a_member().map_or(Ok(()), |reason| Err(failures::not_a_member(&reason)))
 }

@@ -26,13 +26,13 @@ use crate::spill::Space;
 pub fn find(node_context: &NodeContext, name: &str) -> Result<Arc<Database>, Failure> {
     let message = match node_context.database(name) {
         DatabaseLookup::Open(database) => return Ok(database),
-        DatabaseLookup::Quarantined(_, why) => format!(
-            "This node's replica of the database `{name}` is quarantined, because {why}. Use another node."
+        DatabaseLookup::Quarantined(_, reason) => format!(
+            "This node's replica of the database `{name}` is quarantined, because {reason}. Use another node."
         ),
         DatabaseLookup::Opening(_) => {
             format!("The database `{name}` is not open on this node yet. Try again in a moment.")
         }
-        DatabaseLookup::Unknown => return Err(failures::not_initialised()),
+        DatabaseLookup::Unknown => return Err(failures::not_initialized()),
         DatabaseLookup::Stopped => {
             format!("The database `{name}` is stopped. Run START DATABASE in a session on `system`.")
         }
@@ -137,7 +137,7 @@ impl SessionDatabase {
 
     /// Charges memory that the session keeps to its user and this database.
     pub fn charge(&self, bytes: usize) -> Result<Charge, Failure> {
-        self.memory.charge(bytes).map_err(|error| failures::of_execution(&error, false))
+        self.memory.charge(bytes).map_err(|error| failures::from_exec_error(&error, false))
     }
 
     /// Returns whether both are the same database.

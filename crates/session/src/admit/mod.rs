@@ -104,11 +104,11 @@ impl ClientContext {
     /// after a rejection it catches up with the leader and checks again.
     pub(crate) async fn authorize<T>(&self, check: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
         match check() {
-            Err(refusal) if failures::is_about_security(&refusal) => {
+            Err(rejection) if failures::is_security_failure(&rejection) => {
                 let catching_up = Box::pin(
-                    self.node_context.security.authority.catch_up(self.node_context.settings.read_timeout),
+                    self.node_context.security.lease.catch_up(self.node_context.settings.read_timeout),
                 );
-                if self.interrupt.guard(catching_up).await? { check() } else { Err(refusal) }
+                if self.interrupt.guard(catching_up).await? { check() } else { Err(rejection) }
             }
             checked => checked,
         }
@@ -116,9 +116,9 @@ impl ClientContext {
 
     /// Returns what the user of a statement may do now. A read calls this once it has its view: the statement may have
     /// been admitted before this node had applied a REVOKE, and must not see newer data with the older privileges.
-    pub(crate) fn security_now(&self, admitted: &Admitted) -> Result<SecurityContext, Failure> {
+    pub(crate) fn current_security(&self, admitted: &Admitted) -> Result<SecurityContext, Failure> {
         let security = self.security_context(&admitted.settings)?;
-        security.check(&admitted.prepared.plan).map_err(|error| failures::of_execution(&error, false))?;
+        security.check(&admitted.prepared.plan).map_err(|error| failures::from_exec_error(&error, false))?;
         Ok(security)
     }
 
@@ -135,21 +135,21 @@ impl ClientContext {
         open: Option<TransactionScope<'_>>,
     ) -> Result<(Admitted, Option<TransactionOptions>), Failure> {
         if query.len() > QUERY_BYTES_MAX {
-            let what = format!("The query has {} bytes; {QUERY_BYTES_MAX} is the limit.", query.len());
-            return Err(failures::invalid(what));
+            let message = format!("The query has {} bytes; {QUERY_BYTES_MAX} is the limit.", query.len());
+            return Err(failures::invalid(message));
         }
         let given = options.filter(|_| open.is_none());
         let (mut settings, mut options) = match (open, given) {
             (Some(open), _) => (Arc::clone(open.settings), None),
             (None, Some(options)) => {
-                self.check_in()?;
+                self.check_available()?;
                 let (settings, options) = self.settings(options.clone(), false).await?;
                 (settings, Some(options))
             }
             (None, None) => return Err(failures::invalid("There is no open transaction.")),
         };
-        if self.has_to_log_on(&settings) {
-            return Err(failures::not_logged_on());
+        if self.needs_login(&settings) {
+            return Err(failures::not_logged_in());
         }
         let bytes = query.len() + map_bytes(parameters) + given.map_or(0, options::memory_bytes);
         let mut charge = settings.database.charge(bytes)?;
@@ -232,8 +232,8 @@ impl ClientContext {
         if plan.reads_system() && !settings.level.allows_stale_data() {
             self.catch_up_with_system(None).await?;
         }
-        let initialised = self.node_context.wait_until_initialised(self.node_context.settings.read_timeout);
-        if self.interrupt.guard(initialised).await? { Ok(()) } else { Err(failures::not_initialised()) }
+        let initialized = self.node_context.wait_until_initialized(self.node_context.settings.read_timeout);
+        if self.interrupt.guard(initialized).await? { Ok(()) } else { Err(failures::not_initialized()) }
     }
 }
 
@@ -267,7 +267,7 @@ fn check(
         return Err(failures::invalid("A parameter name must not begin with U+0000."));
     }
     let mut security = client.security_context(settings)?;
-    let refused = |error| failures::of_execution(&error, false);
+    let rejected = |error| failures::from_exec_error(&error, false);
     let command = plan.administration().filter(|_| plan.mode() != PlanMode::Explain);
     if security.must_change_password && command.is_none_or(|command| command.old_password.is_none()) {
         return Err(failures::credentials_expired());
@@ -278,10 +278,10 @@ fn check(
     // START and STOP are privileges on the database that the command names. DBMS privileges are the same for
     // all databases.
     if let (Some(Administration { database: Some(name), .. }), Some(_)) = (command, &security.user) {
-        let name = name.given_string(&prepared.bind(parameters), "name").map_err(refused)?.to_lowercase();
+        let name = name.given_string(&prepared.bind(parameters), "name").map_err(rejected)?.to_lowercase();
         security = identity.administration_context(&name.into())?;
     }
-    security.check(plan).map_err(refused)?;
+    security.check(plan).map_err(rejected)?;
     if command.is_some() {
         // The procedure of a command needs the graph of `system`. The client chooses only its arguments, which are constants.
         (security.rights, security.is_on_system) = (None, false);
@@ -323,11 +323,11 @@ impl Admitted {
             return Ok(());
         };
         if database.is_composite() || *database.name == *SYSTEM || self.prepared.plan.reads_system() {
-            Err(request.refusal("a statement on a single standard database"))
+            Err(request.rejection("a statement on a single standard database"))
         } else if !matches!(self.execution(), Execution::Read | Execution::Explain)
             || (is_in_transaction && !read_only)
         {
-            Err(request.refusal("a transaction with the access mode READ, or a single read-only statement"))
+            Err(request.rejection("a transaction with the access mode READ, or a single read-only statement"))
         } else {
             Ok(())
         }

@@ -12,7 +12,7 @@ use samyama_graph::{Map, Value};
 use samyama_raft::LogIndex;
 use samyama_replica::catalog::SYSTEM;
 use samyama_replica::limits::CLIENT_KEY_BYTES_MAX;
-use samyama_replica::submit::key_allocator::ForwardNote;
+use samyama_replica::submit::key_allocator::ForwardMetadata;
 
 use super::databases::{Databases, SessionDatabase};
 use crate::database::bookmark::{
@@ -68,7 +68,7 @@ pub struct TransactionSettings {
     /// The client's idempotency key.
     pub client_key: Option<Arc<str>>,
     /// The forwarding metadata, if the transaction was forwarded.
-    pub forward: Option<ForwardNote>,
+    pub forward: Option<ForwardMetadata>,
     /// The client's transaction metadata, unless empty.
     pub metadata: Option<Arc<Map>>,
     /// None if the transaction reads the current graph.
@@ -145,9 +145,10 @@ pub fn check(
         return Err(Failure::new(codes::DATABASE_UNAVAILABLE, gql::DATABASE_UNAVAILABLE, message));
     }
     // The operator's limit is a ceiling. A client can only lower it, and 0 means that the client sets none.
-    let of_client = options.timeout_ms.filter(|ms| *ms > 0).map(Duration::from_millis);
-    let of_client = of_client.filter(|own| node_settings.query_timeout.is_none_or(|ceiling| *own <= ceiling));
-    let timeout = of_client.or(node_settings.query_timeout);
+    let requested_timeout = options.timeout_ms.filter(|ms| *ms > 0).map(Duration::from_millis);
+    let requested_timeout =
+        requested_timeout.filter(|own| node_settings.query_timeout.is_none_or(|ceiling| *own <= ceiling));
+    let timeout = requested_timeout.or(node_settings.query_timeout);
     let client_key = client_key(options.metadata.get(IDEMPOTENCY_KEY))?;
     if client_key.is_some() && database.is_composite() {
         return Err(invalid(format!(
@@ -165,13 +166,13 @@ pub fn check(
         isolation: isolation(&options.metadata, &database)?,
         timeout,
         deadline: from_now(timeout),
-        client_timeout: of_client.is_some(),
+        client_timeout: requested_timeout.is_some(),
         unnamed: options.database.is_none(),
         severity: options.notifications_minimum_severity.clone(),
         disabled: options.notifications_disabled.clone(),
         impersonated: options.impersonated_user.clone(),
         client_key,
-        forward: forward_note(&options.forward)?,
+        forward: parse_forward_metadata(&options.forward)?,
         metadata: (!options.metadata.is_empty()).then(|| Arc::clone(&options.metadata)),
         history: HistoryRequest::of(&options.metadata)?,
         database,
@@ -193,11 +194,11 @@ pub fn from_now(timeout: Option<Duration>) -> Option<Instant> {
     timeout.and_then(|timeout| Instant::now().checked_add(timeout))
 }
 
-/// Returns the consistency level that the client asks for, or `usual` if it asks for none. An unknown key
+/// Returns the consistency level that the client asks for, or `default_level` if it asks for none. An unknown key
 /// that begins with `samyama.` is an error, so that a typo never weakens a guarantee.
-pub fn read_level(metadata: &Map, usual: ReadLevel) -> Result<ReadLevel, Failure> {
+pub fn read_level(metadata: &Map, default_level: ReadLevel) -> Result<ReadLevel, Failure> {
     let level = match metadata.get(READ_KEY) {
-        None => usual,
+        None => default_level,
         Some(Value::String(level)) => parse_level(level)?,
         Some(other) => {
             return Err(invalid(format!("{READ_KEY} must be a string, got {}.", other.type_name())));
@@ -255,10 +256,10 @@ fn client_key(value: Option<&Value>) -> Result<Option<Arc<str>>, Failure> {
 }
 
 /// Parses the forwarding metadata, if present.
-pub fn forward_note(value: &Value) -> Result<Option<ForwardNote>, Failure> {
+pub fn parse_forward_metadata(value: &Value) -> Result<Option<ForwardMetadata>, Failure> {
     match value {
         Value::Null => Ok(None),
-        other => ForwardNote::from_value(other).map(Some).ok_or_else(|| {
+        other => ForwardMetadata::from_value(other).map(Some).ok_or_else(|| {
             invalid(
                 "Could not decode the forwarding metadata. The other member may be running a different \
                  version.",
@@ -318,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bounded_read_says_how_old_it_may_be() {
+    fn a_bounded_read_requires_a_staleness_limit() {
         let bound = |value: Option<Value>, level| {
             let pairs = value.map(|value| (Arc::from(STALENESS_KEY), value));
             staleness_max(&Map::from_pairs(pairs), level).ok()
@@ -331,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn an_idempotency_key_is_a_text_of_some_length() {
+    fn an_idempotency_key_is_a_string_of_bounded_length() {
         let key = client_key(Some(&"order 7".into())).ok().flatten();
         assert_eq!(key.as_deref(), Some("order 7"));
         assert!(client_key(Some(&"x".repeat(CLIENT_KEY_BYTES_MAX).into())).is_ok());
@@ -342,13 +343,13 @@ mod tests {
     }
 
     #[test]
-    fn the_largest_bookmark_of_the_database_counts_and_other_texts_are_refused() {
+    fn the_highest_bookmark_wins_and_invalid_ones_are_rejected() {
         let parse = |texts: &[&str]| {
             bookmark("films", &texts.iter().map(|t| Arc::from(*t)).collect::<Vec<Arc<str>>>())
         };
         assert_eq!(parse(&["samyama:films:7", "samyama:films:12", "samyama:books:13"]).ok(), Some(12));
         for text in ["FB:kcwQ", "samyama:films:", "samyama:films:-1"] {
-            assert!(parse(&[text]).is_err(), "{text} is taken for a bookmark");
+            assert!(parse(&[text]).is_err(), "{text} was accepted as a bookmark");
         }
     }
 }

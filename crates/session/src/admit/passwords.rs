@@ -10,17 +10,17 @@ use samyama_graph::{Map, Value};
 
 use super::Admitted;
 use super::client::ClientContext;
-use crate::failures::of_execution;
+use crate::failures::from_exec_error;
 use crate::limits::PASSWORD_CHARACTERS_MIN;
 use crate::security::redaction::MASK;
-use crate::security::{HashingFailed, LogonOrigin};
+use crate::security::{HashingFailed, LoginOrigin};
 
 /// The parameters that carry the new password's hash and the stored hash that the old password matched.
 const HASH_PARAMETERS: [&str; 2] = ["\0password", "\0old_password"];
 
 impl ClientContext {
-    pub(crate) fn origin(&self) -> LogonOrigin {
-        LogonOrigin { address: self.info.peer, is_forwarded: self.identity.is_forwarded() }
+    pub(crate) fn origin(&self) -> LoginOrigin {
+        LoginOrigin { address: self.info.peer, is_forwarded: self.identity.is_forwarded() }
     }
 
     /// Returns a statement that changes users, with hashes in place of passwords. Checks the old password in
@@ -66,20 +66,23 @@ impl ClientContext {
     ) -> Result<[Option<Arc<str>>; 2], Failure> {
         let string = |password: &Option<Expression>| {
             let value = password.as_ref().map(|password| password.given_string(given, "password"));
-            value.transpose().map_err(|error| of_execution(&error, false))
+            value.transpose().map_err(|error| from_exec_error(&error, false))
         };
-        let refused = |status, why: &str| Err(Failure::new(codes::ARGUMENT_ERROR, status, why));
+        let rejected = |status, reason: &str| Err(Failure::new(codes::ARGUMENT_ERROR, status, reason));
         let (new, old) = match (string(&command.password)?, string(&command.old_password)?) {
             (None, _) => return Ok([None, None]),
             (hash, _) if command.is_encrypted => return Ok([hash, None]),
             (Some(new), _) if new.is_empty() => {
-                return refused(gql::INPUT_FAILED_VALIDATION, "A password cannot be empty.");
+                return rejected(gql::INPUT_FAILED_VALIDATION, "A password cannot be empty.");
             }
             (Some(new), _) if new.chars().count() < PASSWORD_CHARACTERS_MIN => {
-                return refused(gql::INPUT_FAILED_VALIDATION, "A password must be at least 8 characters.");
+                return rejected(gql::INPUT_FAILED_VALIDATION, "A password must be at least 8 characters.");
             }
             (new, old) if new == old => {
-                return refused(gql::PASSWORD_UNCHANGED, "Old password and new password cannot be the same.");
+                return rejected(
+                    gql::PASSWORD_UNCHANGED,
+                    "Old password and new password cannot be the same.",
+                );
             }
             (Some(new), old) => (new, old),
         };

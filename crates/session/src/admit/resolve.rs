@@ -17,7 +17,7 @@ use super::databases::{self, served_elsewhere};
 use super::options::{self, TransactionSettings};
 use super::{Admitted, TransactionScope, changes_system};
 use crate::compile::plan_cache::Prepared;
-use crate::failures::{self, of_read};
+use crate::failures::{self, from_read_error};
 use crate::node::databases::DatabaseLookup;
 use crate::node::databases::waiting::{self, Awaited};
 
@@ -46,7 +46,7 @@ impl ClientContext {
             {
                 Box::pin(self.catch_up_with_system(options.received)).await?;
             }
-            options.database = self.home_of_user(options.impersonated_user.as_ref());
+            options.database = self.user_home_database(options.impersonated_user.as_ref());
         }
         let check = || options::check(&options, &self.databases, &self.node_context.settings);
         if self.is_alias(options.database.as_deref().unwrap_or(DEFAULT_DATABASE))
@@ -82,7 +82,7 @@ impl ClientContext {
     ) -> Result<(Arc<TransactionSettings>, TransactionOptions), Failure> {
         let check = || options::check(&options, &self.databases, &self.node_context.settings);
         let mut settings = match check() {
-            Err(failure) if is_about_database(&failure) => {
+            Err(failure) if targets_database(&failure) => {
                 Box::pin(self.wait_for_database(options.database.as_deref().unwrap_or(DEFAULT_DATABASE)))
                     .await?;
                 check()?
@@ -124,10 +124,12 @@ impl ClientContext {
         let point = match received.and_then(|received| system.read_index_since(received.max(self.written_at)))
         {
             Some((point, _)) => point,
-            None => self.interrupt.guard(system.read_index()).await?.map_err(|error| of_read(&error))?,
+            None => {
+                self.interrupt.guard(system.read_index()).await?.map_err(|error| from_read_error(&error))?
+            }
         };
         let is_applied = self.interrupt.guard(system.replica.wait_for(point, timeout)).await?;
-        if is_applied { Ok(()) } else { Err(failures::list_behind()) }
+        if is_applied { Ok(()) } else { Err(failures::stale_catalog()) }
     }
 
     /// Returns the effective user name, taking impersonation into account.
@@ -136,7 +138,7 @@ impl ClientContext {
     }
 
     /// Returns the effective user's home database, if set. There is no fallback if it does not exist.
-    pub(crate) fn home_of_user(&self, impersonated: Option<&Arc<str>>) -> Option<Arc<str>> {
+    pub(crate) fn user_home_database(&self, impersonated: Option<&Arc<str>>) -> Option<Arc<str>> {
         let user = self.acting_user(impersonated)?;
         self.node_context.catalog().users.get(user)?.home_database.clone()
     }
@@ -146,8 +148,8 @@ impl ClientContext {
         let timeout = self.node_context.settings.read_timeout;
         if matches!(self.node_context.database(name), DatabaseLookup::Missing) {
             // The result is ignored because the next lookup decides.
-            let asking = Box::pin(self.node_context.system().read_index_within(timeout));
-            drop(self.interrupt.guard(asking).await?);
+            let request = Box::pin(self.node_context.system().read_index_within(timeout));
+            drop(self.interrupt.guard(request).await?);
         }
         let is_done = || {
             !matches!(self.node_context.database(name), DatabaseLookup::Opening(_) | DatabaseLookup::Unknown)
@@ -229,7 +231,7 @@ impl ClientContext {
             (Some(options), _) => options,
             // The first statement determines a transaction's database.
             (None, Some(open)) if open.is_untouched => open.options.clone(),
-            _ => return Err(failures::another_database(&settings.database.name, &name)),
+            _ => return Err(failures::database_mismatch(&settings.database.name, &name)),
         };
         let options = TransactionOptions { database: Some(name), ..options };
         let (moved, options) = self.settings_as_listed(options, false).await?;
@@ -291,6 +293,6 @@ impl ClientContext {
     }
 }
 
-fn is_about_database(failure: &Failure) -> bool {
+fn targets_database(failure: &Failure) -> bool {
     failure.code == codes::DATABASE_NOT_FOUND || failure.code == codes::DATABASE_UNAVAILABLE
 }

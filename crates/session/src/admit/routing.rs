@@ -8,7 +8,7 @@ use samyama_raft::{MemberStatus, RaftStatus};
 use super::databases::{find, served_elsewhere};
 use crate::limits::ROUTING_TTL_SECONDS;
 use crate::node::NodeContext;
-use crate::node::own_address::can_be_dialled;
+use crate::node::own_address::is_routable;
 
 /// Returns the routing table of a database: all voters for reads and for writes, and all members as routers.
 /// The secondaries of a TOPOLOGY serve reads too. Only local state is used. `context` is the client's routing
@@ -22,7 +22,7 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
         Some(record) => (record.group, node_context.located(&record)),
         None => match find(node_context, name)? {
             database if database.is_composite() => {
-                (database.group, keepers_of_all(node_context, &database.name, &cluster))
+                (database.group, common_hosts(node_context, &database.name, &cluster))
             }
             database => (database.group, database.raft.status()),
         },
@@ -38,8 +38,10 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
     let mut members = reachable(node_context, &status, client);
     let addresses =
         |members: &[(&MemberStatus, &str)]| members.iter().map(|(_, at)| (*at).to_owned()).collect();
-    let has_secondaries =
-        node_context.catalog().standard_databases().any(|one| one.group == group && one.has_topology);
+    let has_secondaries = node_context
+        .catalog()
+        .standard_databases()
+        .any(|record| record.group == group && record.has_topology);
     let mut read = members.clone();
     read.retain(|(member, _)| member.voter || has_secondaries);
     let read = addresses(&read);
@@ -59,15 +61,15 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
 }
 
 /// Returns the members that host every graph of a composite database. Returns all members if none does.
-fn keepers_of_all(node_context: &NodeContext, composite: &str, cluster: &RaftStatus) -> RaftStatus {
+fn common_hosts(node_context: &NodeContext, composite: &str, cluster: &RaftStatus) -> RaftStatus {
     let catalog = node_context.catalog();
     let graphs =
         catalog.constituents(composite).filter_map(|(_, alias)| catalog.databases.get(&alias.database));
-    let places: Vec<_> = graphs.map(|record| node_context.located(record)).collect();
-    let keeps_all = |member: &MemberStatus| {
-        places.iter().all(|place| place.members.iter().any(|one| one.id == member.id))
+    let placements: Vec<_> = graphs.map(|record| node_context.located(record)).collect();
+    let hosts_all = |member: &MemberStatus| {
+        placements.iter().all(|placement| placement.members.iter().any(|candidate| candidate.id == member.id))
     };
-    let members: Vec<_> = cluster.members.iter().filter(|member| keeps_all(member)).cloned().collect();
+    let members: Vec<_> = cluster.members.iter().filter(|member| hosts_all(member)).cloned().collect();
     if members.is_empty() { cluster.clone() } else { RaftStatus { members, ..cluster.clone() } }
 }
 
@@ -87,7 +89,7 @@ fn reachable<'a>(
             let own = &node_context.settings.own_address;
             return (!leaves).then(|| (member, own.for_client(recorded, is_alone, client)));
         }
-        (can_be_dialled(recorded) && !node_context.is_refused(member.id)).then_some((member, recorded))
+        (is_routable(recorded) && !node_context.is_rejected(member.id)).then_some((member, recorded))
     };
     status.members.iter().filter_map(address).collect()
 }
@@ -95,7 +97,7 @@ fn reachable<'a>(
 /// Returns the address that the client connected to, from the routing context.
 fn client_address(context: &Map) -> Option<&str> {
     match context.get("address") {
-        Some(Value::String(address)) if can_be_dialled(address) => Some(address),
+        Some(Value::String(address)) if is_routable(address) => Some(address),
         _ => None,
     }
 }
@@ -105,44 +107,44 @@ mod tests {
     use super::*;
     use crate::node::own_address::OwnAddress;
 
-    const EVERYWHERE: &str = "0.0.0.0:7687";
+    const WILDCARD: &str = "0.0.0.0:7687";
     const PRIVATE: &str = "10.0.0.1:7687";
-    const CAME_BY: Option<&str> = Some("db.example.org:17687");
+    const CLIENT_ADDRESS: Option<&str> = Some("db.example.org:17687");
 
     fn own(advertised: &str, listed: bool) -> OwnAddress {
         OwnAddress { advertised: advertised.into(), listed }
     }
 
     #[test]
-    fn a_lone_node_is_where_its_client_found_it() {
+    fn a_standalone_node_advertises_the_address_from_its_client() {
         let unset = own("", false);
-        assert_eq!(unset.for_client(EVERYWHERE, true, CAME_BY), "db.example.org:17687");
-        assert_eq!(unset.for_client("127.0.0.1:7687", true, CAME_BY), "db.example.org:17687");
-        assert_eq!(unset.for_client(EVERYWHERE, true, None), EVERYWHERE);
+        assert_eq!(unset.for_client(WILDCARD, true, CLIENT_ADDRESS), "db.example.org:17687");
+        assert_eq!(unset.for_client("127.0.0.1:7687", true, CLIENT_ADDRESS), "db.example.org:17687");
+        assert_eq!(unset.for_client(WILDCARD, true, None), WILDCARD);
     }
 
     #[test]
-    fn an_address_that_the_operator_has_set_is_used() {
+    fn a_configured_address_takes_precedence() {
         let advertised = own("db.internal:7687", false);
         for is_alone in [true, false] {
-            assert_eq!(advertised.for_client(EVERYWHERE, is_alone, CAME_BY), "db.internal:7687");
-            assert_eq!(own("", true).for_client(PRIVATE, is_alone, CAME_BY), PRIVATE);
+            assert_eq!(advertised.for_client(WILDCARD, is_alone, CLIENT_ADDRESS), "db.internal:7687");
+            assert_eq!(own("", true).for_client(PRIVATE, is_alone, CLIENT_ADDRESS), PRIVATE);
         }
     }
 
     #[test]
-    fn a_member_is_where_the_membership_says_if_that_can_be_dialled() {
+    fn a_member_advertises_its_membership_address_if_routable() {
         let unset = own("", false);
-        assert_eq!(unset.for_client(PRIVATE, false, CAME_BY), PRIVATE);
-        assert_eq!(unset.for_client(EVERYWHERE, false, CAME_BY), "db.example.org:17687");
-        assert_eq!(unset.for_client("[::]:7687", false, CAME_BY), "db.example.org:17687");
+        assert_eq!(unset.for_client(PRIVATE, false, CLIENT_ADDRESS), PRIVATE);
+        assert_eq!(unset.for_client(WILDCARD, false, CLIENT_ADDRESS), "db.example.org:17687");
+        assert_eq!(unset.for_client("[::]:7687", false, CLIENT_ADDRESS), "db.example.org:17687");
     }
 
     #[test]
-    fn a_client_that_names_no_usable_address_is_not_believed() {
+    fn an_unusable_client_address_is_ignored() {
         let context = |address: Value| Map::from_pairs([("address".into(), address)]);
         assert_eq!(client_address(&context(Value::from("localhost:7687"))), Some("localhost:7687"));
-        for useless in [Value::from(""), Value::from(":7687"), Value::from(EVERYWHERE), Value::from(7)] {
+        for useless in [Value::from(""), Value::from(":7687"), Value::from(WILDCARD), Value::from(7)] {
             assert_eq!(client_address(&context(useless)), None);
         }
         assert_eq!(client_address(&Map::default()), None);

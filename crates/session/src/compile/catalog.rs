@@ -23,7 +23,7 @@ pub struct Catalog<'a> {
 /// The maximum number of (label, relationship type) counts in the catalog. Above it, all are omitted.
 const PATTERNS_MAX: u32 = 4_096;
 /// If the graph has more indexes than this, the catalog has only those that the query may use.
-const INDEXES_TOLD_MIN: usize = 64;
+const UNFILTERED_INDEXES_MAX: usize = 64;
 /// Labels, types and keys are filtered in the same way above this size.
 const NAMES_BYTES_MAX: usize = 1 << 20;
 
@@ -46,10 +46,10 @@ fn pattern_names<'a>(patterns: &PatternDegrees<'a>) -> impl Iterator<Item = &'a 
 impl Catalog<'_> {
     /// Estimates the memory that a compilation needs for the catalog.
     pub fn memory_bytes(&self) -> usize {
-        let of_indexes =
+        let index_bytes =
             self.indexes.iter().flat_map(|index| index.keys.iter().chain([&index.name, &index.label]));
         let names = self.labels.keys().chain(self.types.keys()).chain(&self.keys);
-        names.chain(of_indexes).copied().chain(pattern_names(&self.patterns)).map(name_bytes).sum()
+        names.chain(index_bytes).copied().chain(pattern_names(&self.patterns)).map(name_bytes).sum()
     }
 
     pub fn encode(self) -> Result<Vec<u8>, rmp_serde::encode::Error> {
@@ -79,14 +79,15 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
     let types =
         (0..type_count).map(|id| TypeId(id as u16)).map(|id| (&**graph.relationship_type_name(id), id));
     let keys = (0..key_count).map(|id| &**graph.property_key_name(KeyId(id)));
-    let names = labels.clone().map(|one| one.0).chain(types.clone().map(|one| one.0)).chain(keys.clone());
+    let names =
+        labels.clone().map(|entry| entry.0).chain(types.clone().map(|entry| entry.0)).chain(keys.clone());
     let has_few_names = are_few(names);
     let has_small_indexes = are_few(graph.indexes().flat_map(|index| {
         key_names(graph, &index.keys).into_iter().chain([&index.name, describe_entity(graph, index.entity).1])
     }));
     let words = Words::of(
         text,
-        !has_few_names || !has_small_indexes || graph.indexes().nth(INDEXES_TOLD_MIN).is_some(),
+        !has_few_names || !has_small_indexes || graph.indexes().nth(UNFILTERED_INDEXES_MAX).is_some(),
     );
     let is_usable = |index: &IndexDefinition| match index.kind {
         IndexKind::Vector { .. } => words.may_have(&index.name),
@@ -99,7 +100,7 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
     }
     // Any number of stored names can consist of the words of the text. Omitting one changes only estimates and warnings.
     let mut budget_bytes = NAMES_BYTES_MAX + name_bytes(text);
-    let mut is_told = |name: &str| {
+    let mut is_included = |name: &str| {
         if has_few_names || words.contains(name) {
             return true;
         }
@@ -110,9 +111,15 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
     Catalog {
         nodes: graph.node_count(),
         relationships: graph.relationship_count(),
-        labels: labels.filter(|one| is_told(one.0)).map(|(name, id)| (name, graph.label_count(id))).collect(),
-        types: types.filter(|one| is_told(one.0)).map(|(name, id)| (name, graph.type_count(id))).collect(),
-        keys: keys.filter(|name| is_told(name)).collect(),
+        labels: labels
+            .filter(|entry| is_included(entry.0))
+            .map(|(name, id)| (name, graph.label_count(id)))
+            .collect(),
+        types: types
+            .filter(|entry| is_included(entry.0))
+            .map(|(name, id)| (name, graph.type_count(id)))
+            .collect(),
+        keys: keys.filter(|name| is_included(name)).collect(),
         patterns,
         composite,
         indexes: graph
@@ -209,7 +216,10 @@ impl<'a> Words<'a> {
     fn of(text: &'a str, is_large: bool) -> Self {
         // Names that are written with escapes are not among the words.
         let is_plain = !text.contains("\\u");
-        Self { text, selected: (is_plain && is_large).then(|| text.split(|c| !is_of_word(c)).collect()) }
+        Self {
+            text,
+            selected: (is_plain && is_large).then(|| text.split(|c| !is_word_character(c)).collect()),
+        }
     }
 
     fn contains(&self, word: &str) -> bool {
@@ -226,12 +236,12 @@ impl<'a> Words<'a> {
                 || self.text.contains(name)
         };
         name.len() <= self.text.len()
-            && name.split(|c| !is_of_word(c)).all(|word| words.contains(word))
+            && name.split(|c| !is_word_character(c)).all(|word| words.contains(word))
             && occurs()
     }
 }
 
-fn is_of_word(c: char) -> bool {
+fn is_word_character(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 
@@ -240,7 +250,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_name_that_a_query_can_mean_is_among_its_words() {
+    fn words_cover_every_name_in_a_query() {
         let text = "MATCH (n:Person&`Blood type`)-[:KNOWS]->(:Größe {`a-b`: 1}) RETURN n:`-x`";
         let words = Words::of(text, true);
         for name in ["Person", "Blood type", "KNOWS", "Größe", "a-b", "-x", ""] {

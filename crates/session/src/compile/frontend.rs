@@ -51,7 +51,7 @@ pub struct CompileError {
 
 impl CompileError {
     /// The query exceeded an engine limit.
-    pub fn of_limit(error: &ExecError) -> Self {
+    pub fn from_limit_error(error: &ExecError) -> Self {
         Self {
             code: error.code.into(),
             gql_status: error.gql_status.into(),

@@ -49,7 +49,7 @@ impl CompileMemory {
                 return Ok(done);
             }
             if limit_bytes >= WORKER_BYTES_MAX {
-                return Err(CompileError::of_limit(&ExecError::memory_limit(format!(
+                return Err(CompileError::from_limit_error(&ExecError::memory_limit(format!(
                     "Compiling the query needs more than {limit_bytes} bytes. Split it, or pass long values as parameters."
                 ))));
             }
@@ -65,5 +65,5 @@ pub(super) fn reserve(
 ) -> Result<Option<Reservation>, CompileError> {
     payer
         .map_or(Ok(None), |payer| payer.reserve_if_large(bytes))
-        .map_err(|error| CompileError::of_limit(&error))
+        .map_err(|error| CompileError::from_limit_error(&error))
 }

@@ -26,8 +26,7 @@ use tokio::sync::oneshot;
 use super::frontend::{CompileError, CompileRequest, Frontend};
 use super::memory::reserve;
 use crate::limits::{
-    COMPILATIONS_WAITING_MAX, COMPILE_TIMEOUT, PLAN_BYTES_BESIDE_TEXT, PLAN_BYTES_PER_BYTE,
-    PLAN_BYTES_PER_TEXT_BYTE,
+    COMPILATIONS_WAITING_MAX, COMPILE_TIMEOUT, PLAN_BYTES_BASE, PLAN_BYTES_PER_BYTE, PLAN_BYTES_PER_TEXT_BYTE,
 };
 
 const THREADS_PER_QUEUE: usize = 3;
@@ -50,21 +49,21 @@ pub struct Compiled {
     pub document: Arc<[u8]>,
 }
 
-type CompileAnswer = Result<Compiled, CompileError>;
+type CompileReply = Result<Compiled, CompileError>;
 
 /// Compilation state shared between the caller and the planner threads.
 #[derive(Default)]
 struct Ticket {
     /// Whether a thread has begun to compile.
-    has_begun: AtomicBool,
+    has_started: AtomicBool,
     /// Set when the caller stops waiting.
     abandoned: CancelFlag,
 }
 
 /// Held by the waiting caller. Cancels the compilation on drop.
-struct Asker(Arc<Ticket>);
+struct CancelOnDrop(Arc<Ticket>);
 
-impl Drop for Asker {
+impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         self.0.abandoned.raise();
     }
@@ -75,7 +74,7 @@ struct CompileJob {
     number: u64,
     request: CompileRequest,
     ticket: Arc<Ticket>,
-    answer: oneshot::Sender<CompileAnswer>,
+    response: oneshot::Sender<CompileReply>,
 }
 
 /// A compilation that one of the threads is running.
@@ -93,7 +92,7 @@ struct RunningCompilation {
 
 impl RunningCompilation {
     /// Returns whether the compilation was abandoned or exceeded the quick queue's budget.
-    fn has_to_end(&self) -> bool {
+    fn should_interrupt(&self) -> bool {
         self.ticket.abandoned.is_raised() || (self.is_quick && !self.is_within_quick_time())
     }
 
@@ -130,13 +129,18 @@ impl PlannerState {
     }
 
     fn pop(&mut self, is_quick: bool) -> Option<CompileJob> {
-        let ordinary = self.running.iter().filter(|one| one.is_quick == is_quick && !one.is_urgent).count();
+        let ordinary = self
+            .running
+            .iter()
+            .filter(|compilation| compilation.is_quick == is_quick && !compilation.is_urgent)
+            .count();
         let may_start = |job: &CompileJob| ordinary + 1 < THREADS_PER_QUEUE || is_urgent(&job.request);
         if is_quick {
             return self.quick.remove(self.quick.iter().position(may_start)?);
         }
         let has_thread = |user: &Option<Arc<str>>| {
-            user.is_some() && self.running.iter().any(|one| !one.is_quick && one.user == *user)
+            user.is_some()
+                && self.running.iter().any(|compilation| !compilation.is_quick && compilation.user == *user)
         };
         let key = *self.slow.iter().find(|(_, job)| may_start(job) && !has_thread(&job.request.user))?.0;
         self.slow.remove(&key)
@@ -199,14 +203,14 @@ impl Planner {
     }
 
     /// Compiles a query. Dropping the future cancels the compilation.
-    pub async fn compile(&self, request: CompileRequest) -> CompileAnswer {
-        let (sender, answer) = oneshot::channel();
-        let asker = Asker(Arc::default());
-        self.threads.0.ask(request, Arc::clone(&asker.0), sender)?;
-        match tokio::time::timeout(COMPILE_TIMEOUT, answer).await {
+    pub async fn compile(&self, request: CompileRequest) -> CompileReply {
+        let (sender, response) = oneshot::channel();
+        let guard = CancelOnDrop(Arc::default());
+        self.threads.0.enqueue(request, Arc::clone(&guard.0), sender)?;
+        match tokio::time::timeout(COMPILE_TIMEOUT, response).await {
             Ok(Ok(compiled)) => compiled,
             Ok(Err(_)) => Err(CompileError::internal("the planner has stopped")),
-            Err(_) if asker.0.has_begun.load(Ordering::Relaxed) => Err(CompileError {
+            Err(_) if guard.0.has_started.load(Ordering::Relaxed) => Err(CompileError {
                 code: codes::TIMED_OUT.into(),
                 gql_status: gql::UNEXPECTED_ERROR.into(),
                 message: format!(
@@ -229,11 +233,11 @@ impl SharedPlanner {
     }
 
     /// Adds a request to the quick or slow queue.
-    fn ask(
+    fn enqueue(
         &self,
         request: CompileRequest,
         ticket: Arc<Ticket>,
-        answer: oneshot::Sender<CompileAnswer>,
+        response: oneshot::Sender<CompileReply>,
     ) -> Result<(), CompileError> {
         let mut state = self.lock();
         // An abandoned job still holds its query, which is no longer charged to anyone.
@@ -250,7 +254,7 @@ impl SharedPlanner {
         state.numbers += 1;
         let is_slow = request.input_bytes() > QUICK_TEXT_BYTES_MAX
             || (!state.slow_texts.is_empty() && state.slow_texts.contains(&hash(&request)));
-        let job = CompileJob { number: state.numbers, request, ticket, answer };
+        let job = CompileJob { number: state.numbers, request, ticket, response };
         if is_slow {
             state.push_slow(job);
             self.slow.notify_one();
@@ -276,7 +280,7 @@ impl SharedPlanner {
                 continue;
             }
             // The caller may have stopped waiting.
-            drop(job.answer.send(compiled));
+            drop(job.response.send(compiled));
         }
     }
 
@@ -293,7 +297,7 @@ impl SharedPlanner {
     /// Waits for the next job and returns it. Returns None when the planner is closed.
     fn take(&self, is_quick: bool) -> Option<CompileJob> {
         // The clock can be read before waiting, because a blocked thread uses no CPU time.
-        let clock = CpuClock::of_this_thread();
+        let clock = CpuClock::for_current_thread();
         let mut state = self.lock();
         loop {
             if state.is_closed {
@@ -302,7 +306,7 @@ impl SharedPlanner {
             match state.pop(is_quick) {
                 Some(job) if job.ticket.abandoned.is_raised() => {}
                 Some(job) => {
-                    job.ticket.has_begun.store(true, Ordering::Relaxed);
+                    job.ticket.has_started.store(true, Ordering::Relaxed);
                     let (number, ticket) = (job.number, Arc::clone(&job.ticket));
                     let began = Instant::now();
                     state.running.push(RunningCompilation {
@@ -332,8 +336,8 @@ impl SharedPlanner {
     /// Unregisters a finished compilation. Returns whether it was interrupted.
     fn end(&self, number: u64) -> bool {
         let mut state = self.lock();
-        let place = state.running.iter().position(|running| running.number == number);
-        place.is_some_and(|place| state.running.swap_remove(place).is_interrupted)
+        let position = state.running.iter().position(|running| running.number == number);
+        position.is_some_and(|position| state.running.swap_remove(position).is_interrupted)
     }
 
     /// Moves a job to the slow queue.
@@ -364,7 +368,7 @@ impl SharedPlanner {
                 self.watch.wait_timeout(state, WATCH_INTERVAL).unwrap_or_else(PoisonError::into_inner);
             let mut ended = Vec::new();
             for running in &mut state.running {
-                if running.has_to_end() || self.frontend.is_closed() {
+                if running.should_interrupt() || self.frontend.is_closed() {
                     running.is_interrupted = true;
                     ended.push(running.number);
                 }
@@ -388,21 +392,21 @@ fn hash(request: &CompileRequest) -> u64 {
 }
 
 /// Decodes the front end's plan.
-fn decoded(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) -> CompileAnswer {
+fn decoded(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) -> CompileReply {
     let bytes = compiled?;
-    let bytes_max = PLAN_BYTES_BESIDE_TEXT + PLAN_BYTES_PER_TEXT_BYTE * request.text.len();
+    let bytes_max = PLAN_BYTES_BASE + PLAN_BYTES_PER_TEXT_BYTE * request.text.len();
     if bytes.len() > bytes_max {
-        let why = format!(
+        let reason = format!(
             "The plan of this query has more than {bytes_max} bytes. Split the query, or use fewer variables."
         );
-        return Err(CompileError::of_limit(&ExecError::memory_limit(why)));
+        return Err(CompileError::from_limit_error(&ExecError::memory_limit(reason)));
     }
     let _reserved = reserve(request.memory.payer.as_ref(), bytes.len() * PLAN_BYTES_PER_BYTE)?;
     failpoints::pass(Failpoint::Plan);
     match Plan::decode(&bytes) {
         Ok(plan) => Ok(Compiled { plan: Arc::new(plan), document: bytes.into() }),
         // The query exceeded a plan limit such as depth, which is not an internal error.
-        Err(error) if error.kind == ErrorKind::MemoryLimit => Err(CompileError::of_limit(&error)),
+        Err(error) if error.kind == ErrorKind::MemoryLimit => Err(CompileError::from_limit_error(&error)),
         Err(error) => Err(CompileError::internal(format!("the planner produced an invalid plan: {error}"))),
     }
 }
@@ -418,7 +422,7 @@ struct CpuClock {
 
 impl CpuClock {
     /// Returns None if CPU time is unavailable.
-    fn of_this_thread() -> Option<Self> {
+    fn for_current_thread() -> Option<Self> {
         thread_local! {
             static FILE: Option<PathBuf> = std::fs::read_link("/proc/thread-self")
                 .ok()

@@ -9,7 +9,7 @@ use samyama_replica::state::ReplicaState;
 pub struct Archived(Mutex<Option<(u64, u64)>>);
 
 impl Archived {
-    pub fn note(&self, number: u64) {
+    pub fn record(&self, number: u64) {
         let mut known = self.0.lock();
         if known.is_none_or(|(before, _)| before != number) {
             *known = Some((number, microseconds(now_ns())));
@@ -23,15 +23,15 @@ impl Archived {
     /// Returns the last archived transaction, and the age in milliseconds of the one after it, which is 0 if
     /// there is none. The age keeps growing if the archiver stops.
     pub fn lag(&self, replica: &ReplicaState) -> Option<(u64, u64)> {
-        let (number, heard_us) = (*self.0.lock())?;
+        let (number, reported_us) = (*self.0.lock())?;
         let history = replica.history.lock();
         if history.last().number <= number {
             return Some((number, 0));
         }
-        let dropped_us = || heard_us.min(history.base().commit_us);
+        let dropped_us = || reported_us.min(history.base().commit_us);
         let next_us = history.position(number + 1).map_or_else(dropped_us, |next| next.commit_us);
         // A database's initial graph has no commit time.
-        let since_us = if next_us == 0 { heard_us } else { next_us };
+        let since_us = if next_us == 0 { reported_us } else { next_us };
         Some((number, microseconds(now_ns()).saturating_sub(since_us) / 1_000))
     }
 }

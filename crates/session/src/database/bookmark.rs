@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn merged_bookmarks_have_the_highest_indexes_and_forget_the_oldest_databases() {
+    fn merging_keeps_the_highest_indexes_and_evicts_the_oldest_databases() {
         let texts = ["samyama:a:1,samyama:b:9,samyama:c:3".into(), "samyama:d:4,samyama:b:2".into()];
         assert_eq!(
             merge_bookmarks(&texts, Some("c")).as_deref(),

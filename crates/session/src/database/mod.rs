@@ -3,7 +3,7 @@
 
 pub mod archived;
 pub(crate) mod bookmark;
-pub mod past_graphs;
+pub mod historical_graphs;
 
 use std::any::Any;
 use std::sync::{Arc, Weak};
@@ -19,10 +19,10 @@ use samyama_replica::host::Boxed;
 use samyama_replica::read_index::ReadIndexBatcher;
 use samyama_replica::state::{Published, ReplicaState};
 use samyama_replica::submit::key_allocator::KeyAllocator;
-use samyama_replica::writer::{Answer, Bounds, LockSettings, ProposalLog, WriterHandle};
+use samyama_replica::writer::{Bounds, JobResponse, LockSettings, ProposalLog, WriterHandle};
 
 use self::archived::Archived;
-use self::past_graphs::PastGraphs;
+use self::historical_graphs::HistoricalGraphs;
 use crate::compile::plan_cache::PlanCache;
 use crate::compile::planner::Planner;
 use crate::limits::{RETAINED_BYTES_MAX, RETAINED_PARTS};
@@ -52,7 +52,7 @@ pub struct Database {
     /// Allocates keys for forwarded writes.
     pub forward_keys: Arc<KeyAllocator>,
     pub archived: Archived,
-    pub(crate) past: PastGraphs,
+    pub(crate) time_travel: HistoricalGraphs,
     /// See [`crate::run::relay::leader_state`]. A task owns it until that leadership ends.
     pub(crate) leader_state: Mutex<Option<(Leadership, Weak<dyn Any + Send + Sync>)>>,
     gate: ReadIndexBatcher,
@@ -113,7 +113,7 @@ impl Database {
             commits,
             forward_keys: KeyAllocator::new(config.node.id, Arc::clone(&replica)),
             archived: Archived::default(),
-            past: PastGraphs::default(),
+            time_travel: HistoricalGraphs::default(),
             leader_state: Mutex::default(),
             last_read_index: Mutex::default(),
             gate: ReadIndexBatcher::start(
@@ -141,12 +141,12 @@ impl Database {
         self.raft
             .ready()
             .borrow()
-            .is_some_and(|(leadership, _)| self.raft.leader_now() == Some(leadership.node))
+            .is_some_and(|(leadership, _)| self.raft.current_leader() == Some(leadership.node))
     }
 
     /// Like [`Database::read_index`], but returns None if it would have to contact another member.
     pub fn read_index_now(&self) -> Option<LogIndex> {
-        if !self.raft.decides_alone() {
+        if !self.raft.can_read_locally() {
             return None;
         }
         let newest = self.replica.with_published(|published| published.index);
@@ -175,7 +175,7 @@ impl Database {
     /// Returns the log index at which the writer's result is valid, or None if this node may have been deposed before the job ran.
     pub async fn confirm(
         &self,
-        &Answer { proven, index, leader, .. }: &Answer,
+        &JobResponse { proven, index, leader, .. }: &JobResponse,
     ) -> Result<Option<LogIndex>, ReadError> {
         if proven {
             return Ok(Some(index));
@@ -189,11 +189,11 @@ impl Database {
         if let Some(point) = self.read_index_now() {
             return Ok(point);
         }
-        let asked_at = Instant::now();
+        let requested_at = Instant::now();
         let point = self.gate.read_index(timeout).await?;
         let mut last = self.last_read_index.lock();
-        if last.is_none_or(|(_, before)| before < asked_at) {
-            *last = Some((point, asked_at));
+        if last.is_none_or(|(_, before)| before < requested_at) {
+            *last = Some((point, requested_at));
         }
         Ok(point)
     }
@@ -217,8 +217,8 @@ impl Database {
         if let Some(point) = self.read_index_now() {
             return Some((point, Duration::ZERO));
         }
-        let (point, asked_at) = (*self.last_read_index.lock())?;
-        (asked_at >= since).then(|| (point, asked_at.elapsed()))
+        let (point, requested_at) = (*self.last_read_index.lock())?;
+        (requested_at >= since).then(|| (point, requested_at.elapsed()))
     }
 
     pub fn published(&self) -> Arc<Published> {
@@ -242,7 +242,7 @@ fn read_index(
             tokio::select! {
                 biased;
                 () = replica.closed() => Err(ReadError::Timeout),
-                answer = asking => answer,
+                response = asking => response,
             }
         })
     }

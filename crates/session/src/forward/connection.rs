@@ -10,13 +10,13 @@ use samyama_bolt::client::{ClientError, Response};
 use samyama_exec::SharedMemory;
 use samyama_graph::{Map, Value};
 use samyama_raft::{LogIndex, MemberId};
-use samyama_replica::submit::key_allocator::ForwardNote;
+use samyama_replica::submit::key_allocator::ForwardMetadata;
 use tokio::time::timeout;
 
-use super::seen::{Passing, Seen};
+use super::seen::{RecordDigest, RecordRelay};
 use super::{PeerClient, PoolKey};
 use crate::database::bookmark::parse_bookmark;
-use crate::failures::{of_execution, unknown};
+use crate::failures::{from_exec_error, unknown};
 use crate::limits::FORWARD_DEPOSED_GRACE;
 use crate::shares::memory::TenantMemory;
 
@@ -29,7 +29,7 @@ const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub enum ForwardError {
     /// The leader responded with this failure.
-    Answered(Failure),
+    Remote(Failure),
     /// The connection was lost or never established. The outcome is unknown.
     Lost(String),
     /// The request cannot be encoded as a message. Nothing was sent.
@@ -47,26 +47,26 @@ impl ForwardError {
     /// Returns the client-facing failure for a request that is known to have had no effect.
     pub fn into_failure(self, node: MemberId) -> Failure {
         match self {
-            ForwardError::Answered(failure)
+            ForwardError::Remote(failure)
             | ForwardError::Invalid(failure)
             | ForwardError::NoMemory(failure) => failure,
-            ForwardError::Lost(why) => unreachable(node, &why),
+            ForwardError::Lost(reason) => unreachable(node, &reason),
             ForwardError::Differs => unreachable(node, "the replay returned a different result"),
             ForwardError::CommittedElsewhere => unknown(),
         }
     }
 }
 
-fn unreachable(node: MemberId, why: &str) -> Failure {
+fn unreachable(node: MemberId, reason: &str) -> Failure {
     Failure::new(
         codes::UNAVAILABLE,
         gql::DATABASE_UNAVAILABLE,
-        format!("The leader, node {node}, is unreachable: {why}. Nothing was done."),
+        format!("The leader, node {node}, is unreachable: {reason}. Nothing was done."),
     )
 }
 
 /// An earlier request whose response precedes the current one.
-enum Owed {
+enum PendingResponse {
     Begin,
     Run,
 }
@@ -83,7 +83,7 @@ pub struct ForwardConnection {
     /// Accounts for the requests until they are sent.
     request_memory: OutputMemory,
     /// The requests awaiting a response, excluding the current one.
-    owed: VecDeque<Owed>,
+    pending_responses: VecDeque<PendingResponse>,
     /// The leader's query ids for acknowledged RUNs, in order. None outside an explicit transaction.
     qids: Vec<Option<i64>>,
     /// The number of statements that were given to `run`.
@@ -115,7 +115,7 @@ impl ForwardConnection {
             leader,
             memory: Arc::clone(memory),
             request_memory: memory.for_output(),
-            owed: VecDeque::new(),
+            pending_responses: VecDeque::new(),
             qids: Vec::new(),
             result: 0,
             state: ExchangeState::Ready,
@@ -128,7 +128,8 @@ impl ForwardConnection {
 
     /// Returns the connection for the pool, if it can be used again.
     pub(super) fn into_idle(self) -> Option<(PeerClient, PoolKey)> {
-        (self.state == ExchangeState::Ready && self.owed.is_empty()).then_some((self.client, self.key))
+        (self.state == ExchangeState::Ready && self.pending_responses.is_empty())
+            .then_some((self.client, self.key))
     }
 
     /// Returns the options with the database name replaced by its bookmark prefix. The name may have been
@@ -140,7 +141,7 @@ impl ForwardConnection {
     /// Buffers BEGIN until the next request that awaits a response.
     pub fn begin(&mut self, options: &TransactionOptions) -> Result<(), ForwardError> {
         self.client.send_begin(&self.addressed(options)).map_err(invalid)?;
-        self.owed.push_back(Owed::Begin);
+        self.pending_responses.push_back(PendingResponse::Begin);
         Ok(())
     }
 
@@ -157,34 +158,34 @@ impl ForwardConnection {
             self.client.send_run_within(&mut self.request_memory, query, parameters, options.as_ref());
         if self.request_memory.is_exhausted() {
             self.request_memory.release();
-            return Err(ForwardError::Invalid(of_execution(&self.memory.rejection(), false)));
+            return Err(ForwardError::Invalid(from_exec_error(&self.memory.rejection(), false)));
         }
         written.map_err(invalid)?;
-        self.owed.push_back(Owed::Run);
+        self.pending_responses.push_back(PendingResponse::Run);
         self.result += 1;
         Ok(())
     }
 
     /// Pulls a statement's records and relays them unchanged. `seen` tracks the records from this connection.
-    /// `has` tracks those already sent to the client, which are compared instead of resent.
+    /// `delivered` tracks those already sent to the client, which are compared instead of resent.
     pub async fn pull<R: RecordSink>(
         &mut self,
         statement: usize,
         n: Option<u64>,
         discard: bool,
         records: &mut R,
-        seen: &mut Seen,
-        has: Seen,
+        seen: &mut RecordDigest,
+        delivered: RecordDigest,
     ) -> Result<PullReply, ForwardError> {
         if statement >= self.qids.len() && statement + 1 != self.result {
             // PULL defaults to the last statement. Any other needs the query id from its RUN response.
             self.send().await?;
         }
         let qid = self.qids.get(statement).copied().flatten();
-        let behind = has.count.saturating_sub(seen.count);
-        self.client.send_pull(qid, n.map(|n| n.saturating_add(behind)), discard);
+        let skip_count = delivered.count.saturating_sub(seen.count);
+        self.client.send_pull(qid, n.map(|n| n.saturating_add(skip_count)), discard);
         self.send().await?;
-        let mut passing = Passing::new(records, *seen, has);
+        let mut relay = RecordRelay::new(records, *seen, delivered);
         loop {
             let mut reserved = Vec::new();
             let may_hold = |bytes: usize| {
@@ -192,18 +193,18 @@ impl ForwardConnection {
                     .all(|_| self.memory.reserve(RESERVED_STEP_BYTES).map(|step| reserved.push(step)).is_ok())
             };
             let response =
-                answer(self.client.response_within(may_hold), &mut self.leader, self.key.node).await;
+                await_response(self.client.response_within(may_hold), &mut self.leader, self.key.node).await;
             let response = response.map_err(|error| match error {
                 ClientError::NoMemory => {
-                    ForwardError::NoMemory(of_execution(&self.memory.rejection(), false))
+                    ForwardError::NoMemory(from_exec_error(&self.memory.rejection(), false))
                 }
                 error => ForwardError::Lost(error.to_string()),
             });
             match response? {
-                Response::Record(record) => passing.raw(record),
+                Response::Record(record) => relay.raw(record),
                 Response::Success(summary) => {
-                    *seen = passing.seen;
-                    if passing.differs || (!discard && seen.count < has.count) {
+                    *seen = relay.seen;
+                    if relay.differs || (!discard && seen.count < delivered.count) {
                         return Err(ForwardError::Differs);
                     }
                     self.state = ExchangeState::Ready;
@@ -213,17 +214,17 @@ impl ForwardConnection {
                     return Ok(PullReply::Done(summary));
                 }
                 Response::Failure(failure) => return Err(self.failed(failure)),
-                Response::Ignored => return Err(out_of_step()),
+                Response::Ignored => return Err(protocol_error()),
             }
-            if passing.differs {
+            if relay.differs {
                 return Err(ForwardError::Differs);
             }
-            let flushed = passing.flush_if_full().await;
+            let flushed = relay.flush_if_full().await;
             // Record the progress in case the connection breaks.
-            *seen = passing.seen;
+            *seen = relay.seen;
             if flushed.is_err() {
                 // The client disconnected. The leader cancels the statement when this connection closes.
-                return Err(ForwardError::Answered(Failure::terminated()));
+                return Err(ForwardError::Remote(Failure::terminated()));
             }
         }
     }
@@ -232,15 +233,15 @@ impl ForwardConnection {
     async fn send(&mut self) -> Result<(), ForwardError> {
         self.state = ExchangeState::AwaitingResponse;
         let flushing = async { Ok(self.client.flush().await?) };
-        answer(flushing, &mut self.leader, self.key.node)
+        await_response(flushing, &mut self.leader, self.key.node)
             .await
             .map_err(|error| ForwardError::Lost(error.to_string()))?;
         self.request_memory.release();
-        while let Some(owed) = self.owed.pop_front() {
-            let response = answer(self.client.response(), &mut self.leader, self.key.node).await;
+        while let Some(pending_responses) = self.pending_responses.pop_front() {
+            let response = await_response(self.client.response(), &mut self.leader, self.key.node).await;
             match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
                 Response::Success(mut reply) => {
-                    if matches!(owed, Owed::Run) {
+                    if matches!(pending_responses, PendingResponse::Run) {
                         self.qids.push(match reply.remove("qid") {
                             Some(Value::Integer(qid)) => Some(qid),
                             _ => None,
@@ -248,7 +249,7 @@ impl ForwardConnection {
                     }
                 }
                 Response::Failure(failure) => return Err(self.failed(failure)),
-                _ => return Err(out_of_step()),
+                _ => return Err(protocol_error()),
             }
         }
         Ok(())
@@ -257,20 +258,20 @@ impl ForwardConnection {
     /// Sends the current request and returns the summary in its response.
     async fn summary(&mut self) -> Result<Map, ForwardError> {
         self.send().await?;
-        let response = answer(self.client.response(), &mut self.leader, self.key.node).await;
+        let response = await_response(self.client.response(), &mut self.leader, self.key.node).await;
         match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
             Response::Success(map) => {
                 self.state = ExchangeState::Ready;
                 Ok(map)
             }
             Response::Failure(failure) => Err(self.failed(failure)),
-            _ => Err(out_of_step()),
+            _ => Err(protocol_error()),
         }
     }
 
     /// Sends COMMIT. Returns the log index at which the transaction was committed.
-    pub async fn commit(&mut self, note: ForwardNote) -> Result<LogIndex, ForwardError> {
-        self.client.send_commit_forwarded(&note.to_value());
+    pub async fn commit(&mut self, forwarding: ForwardMetadata) -> Result<LogIndex, ForwardError> {
+        self.client.send_commit_forwarded(&forwarding.to_value());
         let summary = self.summary().await?;
         committed_at(&summary, &self.bookmark_prefix)
     }
@@ -299,12 +300,12 @@ impl ForwardConnection {
 
     fn failed(&mut self, failure: Failure) -> ForwardError {
         self.state = ExchangeState::Failed;
-        ForwardError::Answered(failure)
+        ForwardError::Remote(failure)
     }
 
     async fn reset(&mut self) -> Result<bool, ClientError> {
         self.state = ExchangeState::AwaitingResponse;
-        self.owed.clear();
+        self.pending_responses.clear();
         self.client.send_reset();
         self.client.flush().await?;
         loop {
@@ -320,7 +321,7 @@ impl ForwardConnection {
 }
 
 /// Waits for the next response. Fails if the node is known to be deposed and stays silent for a grace period.
-pub(super) async fn answer<T>(
+pub(super) async fn await_response<T>(
     response: impl Future<Output = Result<T, ClientError>>,
     leader: &mut watch::Receiver<Option<MemberId>>,
     node: MemberId,
@@ -337,7 +338,7 @@ pub(super) async fn answer<T>(
     }
 }
 
-fn out_of_step() -> ForwardError {
+fn protocol_error() -> ForwardError {
     ForwardError::Lost("its response does not match the request".into())
 }
 
@@ -360,10 +361,10 @@ mod tests {
 
     #[test]
     fn a_bookmark_that_cannot_be_read_is_not_index_0() {
-        let answer = |bookmark: Value| Map::from_pairs([("bookmark".into(), bookmark)]);
-        assert!(matches!(committed_at(&answer("samyama:films:7".into()), "films"), Ok(7)));
+        let response = |bookmark: Value| Map::from_pairs([("bookmark".into(), bookmark)]);
+        assert!(matches!(committed_at(&response("samyama:films:7".into()), "films"), Ok(7)));
         for other in [Value::Null, "samyama:books:7".into(), "FB:kcwQ".into()] {
-            let read = committed_at(&answer(other), "films");
+            let read = committed_at(&response(other), "films");
             assert!(matches!(&read, Err(ForwardError::CommittedElsewhere)), "{read:?}");
         }
         assert!(committed_at(&Map::new(), "films").is_err());

@@ -28,20 +28,20 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::limits::{FORWARD_CONNECTS_MAX, FORWARD_POOL_MAX, FORWARD_SILENCE_MAX};
+use crate::limits::{FORWARD_CONNECTS_MAX, FORWARD_POOL_MAX, FORWARD_READ_TIMEOUT};
 use crate::security::FORWARDED;
 use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
 
 pub use self::connection::{ForwardConnection, ForwardError};
-pub use self::seen::Seen;
+pub use self::seen::RecordDigest;
 
 /// Returns the credentials that assert the client's identity to the leader, which trusts them.
 fn credentials(principal: &Principal) -> Auth {
-    let logon = principal.user().map(|user| serde_json::to_string(user).unwrap_or_default());
-    let scheme = if logon.is_some() { FORWARDED } else { "none" };
+    let login = principal.user().map(|user| serde_json::to_string(user).unwrap_or_default());
+    let scheme = if login.is_some() { FORWARDED } else { "none" };
     let name = Some(principal.name()).filter(|name| !name.is_empty());
-    Auth { scheme: scheme.into(), principal: name.map(Arc::from), credentials: logon.map(Arc::from) }
+    Auth { scheme: scheme.into(), principal: name.map(Arc::from), credentials: login.map(Arc::from) }
 }
 
 /// A connection to another member.
@@ -116,14 +116,18 @@ impl Forwarder {
             utc_patch: utc_datetimes,
             auth: credentials(&key.principal),
         };
-        match connection::answer(self.connect(raft.clone(), node, memory, introduction), &mut leader, node)
-            .await
+        match connection::await_response(
+            self.connect(raft.clone(), node, memory, introduction),
+            &mut leader,
+            node,
+        )
+        .await
         {
             Ok(mut client) => {
-                client.set_read_timeout(FORWARD_SILENCE_MAX);
+                client.set_read_timeout(FORWARD_READ_TIMEOUT);
                 Ok(ForwardConnection::new(client, key, bookmark_prefix, leader, memory))
             }
-            Err(ClientError::Rejected(failure)) => Err(ForwardError::Answered(failure)),
+            Err(ClientError::Rejected(failure)) => Err(ForwardError::Remote(failure)),
             Err(error) => Err(ForwardError::Lost(error.to_string())),
         }
     }
@@ -143,11 +147,11 @@ impl Forwarder {
         );
         let connect_timeout = self.connect_timeout;
         let connecting = async move {
-            let turn = timeout(FORWARD_SILENCE_MAX, queue.acquire()).await?;
+            let turn = timeout(FORWARD_READ_TIMEOUT, queue.acquire()).await?;
             let stream = raft.open_stream(node, connect_timeout).await;
             // A busy leader is slow to log in ordinary users.
             drop(turn);
-            timeout(FORWARD_SILENCE_MAX, async { PeerClient::connect(stream?, &introduction).await }).await
+            timeout(FORWARD_READ_TIMEOUT, async { PeerClient::connect(stream?, &introduction).await }).await
         };
         match scoped_task::run_on(&Handle::current(), Box::pin(connecting)).await {
             Some(Ok(connected)) => connected,
@@ -156,7 +160,7 @@ impl Forwarder {
     }
 
     /// Returns a connection to the pool if it is idle and in sync.
-    pub fn give_back(&self, forward: ForwardConnection) {
+    pub fn release(&self, forward: ForwardConnection) {
         let Some((client, key)) = forward.into_idle() else { return };
         let mut pool = self.pool.lock();
         let idle = pool.entry(key.node).or_default();
@@ -188,7 +192,7 @@ impl Forwarder {
 
     /// Drops the idle connections to a member after one of them has broken, because the others are most
     /// likely dead as well.
-    pub fn forget(&self, node: MemberId) {
+    pub fn evict_idle(&self, node: MemberId) {
         self.pool.lock().remove(&node);
     }
 }

@@ -75,7 +75,8 @@ impl Cursor {
     }
 }
 
-pub fn invalid_identifier(why: &str) -> ExecError {
-    let message = format!("The change identifier {why}. Restart from db.cdc.earliest() or db.cdc.current().");
+pub fn invalid_identifier(reason: &str) -> ExecError {
+    let message =
+        format!("The change identifier {reason}. Restart from db.cdc.earliest() or db.cdc.current().");
     ExecError::database_error(codes::CDC_INVALID_IDENTIFIER, gql::INVALID_CHANGE_IDENTIFIER, message)
 }

@@ -1,16 +1,16 @@
 //! Client access to a database's history (`samyama_replica::history`).
 //!
 //! - [`request`]: the transaction metadata keys for time travel and waiting for changes.
-//! - [`past`]: shared historical graphs.
+//! - [`time_travel`]: shared historical graphs.
 //! - [`cursor`], [`events`] and [`selectors`]: the ids, the maps and the filters of Neo4j's change feed.
 //! - [`retention`]: the task that keeps the histories within their limits.
 
 pub(crate) mod cursor;
 pub(crate) mod events;
-pub(crate) mod past;
 pub(crate) mod request;
 pub mod retention;
 pub(crate) mod selectors;
+pub(crate) mod time_travel;
 
 use samyama_graph::{DateTime, Value, Zone};
 

@@ -9,8 +9,8 @@ use samyama_exec::expression::functions::parse_temporal;
 use samyama_graph::{Map, Value};
 
 use super::cursor::Cursor;
-use crate::database::past_graphs::PastGraph;
-use crate::failures::{invalid, of_execution};
+use crate::database::historical_graphs::HistoricalGraph;
+use crate::failures::{from_exec_error, invalid};
 use crate::limits::CHANGES_WAIT_MAX;
 
 pub const AS_OF_KEY: &str = "samyama.as_of";
@@ -19,12 +19,12 @@ pub const WAIT_KEY: &str = "samyama.wait_ms";
 
 /// A point in a database's history: a transaction number, or a time in microseconds since the Unix epoch.
 #[derive(Clone, Copy, Debug)]
-pub enum Moment {
+pub enum PointInTime {
     Transaction(u64),
     Time(u64),
 }
 
-impl Moment {
+impl PointInTime {
     /// Reads a transaction number, a date-time, or either as a string. A time needs its offset, because a client and a server rarely
     /// agree on a zone.
     pub fn of(value: &Value) -> Option<Self> {
@@ -43,7 +43,7 @@ impl Moment {
         }
     }
 
-    pub fn refusal(name: &str) -> String {
+    pub fn rejection(name: &str) -> String {
         format!(
             "{name} must be a transaction number, or a date-time with an offset, such as \
              '2026-12-29T14:02:00Z'."
@@ -54,7 +54,7 @@ impl Moment {
 /// What a read transaction requests instead of the current graph.
 pub enum HistoryRequest {
     /// A historical graph, cached here once built.
-    AsOf(Moment, OnceLock<Arc<PastGraph>>),
+    AsOf(PointInTime, OnceLock<Arc<HistoricalGraph>>),
     /// Waits for changes after a cursor, falling back to the current graph on timeout.
     ChangesAfter(Cursor, Duration),
 }
@@ -63,14 +63,14 @@ impl HistoryRequest {
     pub fn of(metadata: &Map) -> Result<Option<Arc<Self>>, Failure> {
         let request = match [AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY].map(|key| metadata.get(key)) {
             [None, None, None] => return Ok(None),
-            [Some(moment), None, None] => Self::AsOf(
-                Moment::of(moment).ok_or_else(|| invalid(Moment::refusal(AS_OF_KEY)))?,
+            [Some(point_in_time), None, None] => Self::AsOf(
+                PointInTime::of(point_in_time).ok_or_else(|| invalid(PointInTime::rejection(AS_OF_KEY)))?,
                 OnceLock::new(),
             ),
             [None, Some(Value::String(cursor)), Some(Value::Integer(ms @ 0..))]
                 if Duration::from_millis(ms.unsigned_abs()) <= CHANGES_WAIT_MAX =>
             {
-                let cursor = Cursor::parse(cursor).map_err(|error| of_execution(&error, false))?;
+                let cursor = Cursor::parse(cursor).map_err(|error| from_exec_error(&error, false))?;
                 Self::ChangesAfter(cursor, Duration::from_millis(ms.unsigned_abs()))
             }
             _ => {
@@ -85,7 +85,7 @@ impl HistoryRequest {
     }
 
     /// Returns the failure for a transaction that cannot honor this request.
-    pub fn refusal(&self, needed: &str) -> Failure {
+    pub fn rejection(&self, needed: &str) -> Failure {
         let key = if matches!(self, Self::AsOf(..)) { AS_OF_KEY } else { CHANGES_AFTER_KEY };
         invalid(format!("{key} needs {needed}."))
     }

@@ -25,11 +25,15 @@ pub async fn limit_histories(node_context: Arc<NodeContext>, retention: Duration
     loop {
         tokio::time::sleep(INTERVAL).await;
         let oldest_us = microseconds(now_ns() - retention.as_nanos().cast_signed());
-        let mut histories: Vec<_> =
-            node_context.closed_histories.offers().into_iter().map(|one| one.history).collect();
+        let mut histories: Vec<_> = node_context
+            .closed_histories
+            .archive_sources()
+            .into_iter()
+            .map(|source| source.history)
+            .collect();
         for database in node_context.databases() {
             database.replica.history.lock().drop_before(oldest_us);
-            database.past.drop_unused();
+            database.time_travel.drop_unused();
             histories.push(Arc::clone(&database.replica.history));
         }
         let is_full = memory.headroom() < (memory.bytes_max / 100 * FULL_BELOW_PERCENT).cast_signed();

@@ -20,15 +20,15 @@ pub struct Selectors(Vec<Arc<Map>>);
 impl Selectors {
     pub fn parse(list: &[Value]) -> Result<Self, ExecError> {
         if list.iter().map(value_bytes).sum::<usize>() > SELECTORS_BYTES_MAX {
-            return Err(refused(&format!("selectors are limited to {SELECTORS_BYTES_MAX} bytes in total")));
+            return Err(rejected(&format!("selectors are limited to {SELECTORS_BYTES_MAX} bytes in total")));
         }
         let parse = |selector: &Value| {
-            let Value::Map(selector) = selector else { return Err(refused("a selector must be a map")) };
+            let Value::Map(selector) = selector else { return Err(rejected("a selector must be a map")) };
             let own: &[&str] = match text(selector.get("select")) {
                 Some("e") => &[],
                 Some("n") => &FOR_NODES,
                 Some("r") => &FOR_RELATIONSHIPS,
-                _ => return Err(refused("`select` is 'e', 'n' or 'r'")),
+                _ => return Err(rejected("`select` is 'e', 'n' or 'r'")),
             };
             check_fields(selector, &[&FOR_ALL, own].concat()).map(|()| Arc::clone(selector))
         };
@@ -40,7 +40,7 @@ impl Selectors {
     }
 
     pub fn want(&self, event: &Map, metadata: &Map) -> bool {
-        self.0.is_empty() || self.0.iter().any(|selector| fulfils(event, metadata, selector))
+        self.0.is_empty() || self.0.iter().any(|selector| matches_selector(event, metadata, selector))
     }
 }
 
@@ -48,7 +48,7 @@ fn check_fields(selector: &Map, known: &[&str]) -> Result<(), ExecError> {
     for (name, value) in selector.iter() {
         let (fits, expected) = match &**name {
             _ if !known.contains(&&**name) => {
-                return Err(refused(&format!(
+                return Err(rejected(&format!(
                     "unknown field `{name:.64}`; valid fields are {}",
                     known.join(", ")
                 )));
@@ -68,18 +68,18 @@ fn check_fields(selector: &Map, known: &[&str]) -> Result<(), ExecError> {
             _ => (matches!(value, Value::String(_)), "a string"),
         };
         if !fits {
-            return Err(refused(&format!("`{name}` must be {expected}")));
+            return Err(rejected(&format!("`{name}` must be {expected}")));
         }
     }
     Ok(())
 }
 
-fn refused(why: &str) -> ExecError {
-    ExecError::argument_error("InvalidArgumentValue", format!("Invalid db.cdc.query selector: {why}."))
+fn rejected(reason: &str) -> ExecError {
+    ExecError::argument_error("InvalidArgumentValue", format!("Invalid db.cdc.query selector: {reason}."))
 }
 
 /// `event` can also be an endpoint of a relationship event.
-fn fulfils(event: &Map, metadata: &Map, selector: &Map) -> bool {
+fn matches_selector(event: &Map, metadata: &Map, selector: &Map) -> bool {
     selector.iter().all(|(name, wanted)| match &**name {
         "select" => {
             text(Some(wanted)) == Some("e")
@@ -91,7 +91,7 @@ fn fulfils(event: &Map, metadata: &Map, selector: &Map) -> bool {
         "txMetadata" => includes(metadata.get(name), wanted),
         "start" | "end" => map(event.get(name))
             .zip(map(Some(wanted)))
-            .is_some_and(|(node, wanted)| fulfils(node, metadata, wanted)),
+            .is_some_and(|(node, wanted)| matches_selector(node, metadata, wanted)),
         "key" => {
             let keys = match event.get("keys") {
                 Some(Value::Map(by_label)) => by_label.iter().flat_map(|(_, own)| list(Some(own))).collect(),
@@ -108,7 +108,7 @@ fn fulfils(event: &Map, metadata: &Map, selector: &Map) -> bool {
                 owners
                     .iter()
                     .flatten()
-                    .any(|one| list(one.get("labels")).iter().any(|own| identical(own, label)))
+                    .any(|entry| list(entry.get("labels")).iter().any(|own| identical(own, label)))
             };
             list(Some(wanted)).iter().all(has)
         }

@@ -47,7 +47,7 @@ pub struct MemoryLimit {
 }
 
 /// Returns the limits of the machine and of every cgroup containing this process.
-pub fn rooms() -> Vec<MemoryLimit> {
+pub fn memory_limits() -> Vec<MemoryLimit> {
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     machine().into_iter().chain(limited_groups(&groups)).collect()
 }
@@ -80,14 +80,14 @@ fn limited_groups(groups: &str) -> Vec<MemoryLimit> {
             let own = own.trim_start_matches('/');
             // Inside a container the path may be the host's, in which case only the mount root exists.
             found.extend(
-                Path::new(own).ancestors().filter_map(|path| room(version, Path::new(mount).join(path))),
+                Path::new(own).ancestors().filter_map(|path| limit(version, Path::new(mount).join(path))),
             );
         }
     }
     found
 }
 
-fn room(version: &CgroupVersion, directory: PathBuf) -> Option<MemoryLimit> {
+fn limit(version: &CgroupVersion, directory: PathBuf) -> Option<MemoryLimit> {
     let number = |name| fs::read_to_string(directory.join(name)).ok()?.trim().parse::<u64>().ok();
     // Without a limit, version 2 reports `max` and version 1 a number near 2^63.
     let bytes = number(version.limit).filter(|bytes| *bytes < 1 << 60)?;
@@ -144,22 +144,25 @@ mod tests {
     #[test]
     fn the_machine_has_more_than_this_process_uses() {
         let used = Meter::new().bytes();
-        let rooms = rooms();
-        assert!(used > 100_000 && rooms[0].bytes > used && rooms[0].left_bytes > 0, "{used} {rooms:?}");
+        let memory_limits = memory_limits();
+        assert!(
+            used > 100_000 && memory_limits[0].bytes > used && memory_limits[0].left_bytes > 0,
+            "{used} {memory_limits:?}"
+        );
     }
 
     #[test]
-    fn a_paths_own_group_and_those_above_it_are_found() {
+    fn ancestor_cgroups_are_found() {
         let groups = tempfile::tempdir().expect("a directory");
         let inner = groups.path().join("pod/container");
         fs::create_dir_all(&inner).expect("a group");
         for (directory, limit) in [(groups.path().join("pod"), "4000"), (inner.clone(), "max")] {
             fs::write(directory.join("memory.max"), limit).expect("a limit");
             fs::write(directory.join("memory.current"), "1500\n").expect("a usage");
-            fs::write(directory.join("memory.stat"), "anon 1000\nfile 500\n").expect("the figures");
+            fs::write(directory.join("memory.stat"), "anon 1000\nfile 500\n").expect("memory statistics");
         }
-        assert_eq!(room(&VERSIONS[0], inner), None, "it has no limit of its own");
-        let pod = room(&VERSIONS[0], groups.path().join("pod")).expect("it has a limit");
+        assert_eq!(limit(&VERSIONS[0], inner), None, "it has no limit of its own");
+        let pod = limit(&VERSIONS[0], groups.path().join("pod")).expect("it has a limit");
         assert_eq!((pod.bytes, pod.left_bytes), (4_000, 3_000));
     }
 }

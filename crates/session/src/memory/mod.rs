@@ -31,7 +31,7 @@ const REFILL_PERCENT: u64 = 96;
 const DELETIONS_PERCENT: u64 = 70;
 /// A statement that has added less than this to the graph relies on the last measurement.
 const GROWTH_UNMEASURED_BYTES: usize = 1 << 20;
-const MEASURE_EVERY: Duration = Duration::from_millis(100);
+const MEASURE_INTERVAL: Duration = Duration::from_millis(100);
 /// The allocator retains freed memory for a second. It is purged once per this many measurements.
 const RETURN_EVERY: u64 = 12;
 
@@ -46,7 +46,7 @@ const LARGE_NODE_BYTES_MIN: u64 = 4 << 30;
 
 /// The memory manager's accounting state.
 #[derive(Clone, Copy, Debug, Default)]
-struct Figures {
+struct Accounting {
     /// The last measured usage.
     resident: u64,
     /// Outstanding reservations.
@@ -57,7 +57,7 @@ struct Figures {
     rest: u64,
 }
 
-impl Figures {
+impl Accounting {
     /// Records a measurement.
     ///
     /// Reserved memory may not be in use yet, and released memory may still be resident. A measurement
@@ -79,7 +79,7 @@ impl Figures {
         self.returned = self.returned.saturating_sub(bytes);
     }
 
-    fn give_back(&mut self, bytes: u64) {
+    fn release(&mut self, bytes: u64) {
         self.taken = self.taken.saturating_sub(bytes);
         self.returned += bytes;
     }
@@ -89,7 +89,7 @@ impl Figures {
 pub struct MemoryManager {
     pub bytes_max: u64,
     meter: Meter,
-    figures: Mutex<Figures>,
+    stats: Mutex<Accounting>,
     purged_at: Mutex<Instant>,
     /// See [`MemoryManager::headroom`].
     headroom: AtomicI64,
@@ -98,24 +98,24 @@ pub struct MemoryManager {
     /// Whether there are fewer now.
     may_refill: AtomicBool,
     pub(crate) waiters: MemoryWaiters,
-    refused: AtomicU64,
-    growth_refused: AtomicU64,
+    rejected: AtomicU64,
+    growth_rejected: AtomicU64,
 }
 
 /// The values for `/metrics`.
 #[derive(Clone, Copy, Debug)]
-pub struct MemoryFigures {
+pub struct MemoryStats {
     pub bytes_max: u64,
     pub used_bytes: u64,
     pub taken_bytes: u64,
-    pub refused: u64,
-    pub growth_refused: u64,
+    pub rejected: u64,
+    pub growth_rejected: u64,
 }
 
 impl MemoryManager {
     /// A `bytes_max` of 0 derives the limit from the machine or container.
     pub fn new(bytes_max: u64) -> Arc<Self> {
-        let least = meter::rooms().into_iter().map(|room| room.bytes).min();
+        let least = meter::memory_limits().into_iter().map(|limit| limit.bytes).min();
         let bytes_max = match (bytes_max, least) {
             (0, None) => u64::MAX,
             (0, Some(bytes)) => bytes / 100 * SHARE_PERCENT,
@@ -124,14 +124,14 @@ impl MemoryManager {
         let manager = Self {
             bytes_max,
             meter: Meter::new(),
-            figures: Mutex::default(),
+            stats: Mutex::default(),
             purged_at: Mutex::new(Instant::now()),
             headroom: AtomicI64::new(0),
             entities_peak: AtomicU64::new(0),
             may_refill: AtomicBool::new(false),
             waiters: MemoryWaiters::default(),
-            refused: AtomicU64::new(0),
-            growth_refused: AtomicU64::new(0),
+            rejected: AtomicU64::new(0),
+            growth_rejected: AtomicU64::new(0),
         };
         manager.measured(|_| ());
         Arc::new(manager)
@@ -166,19 +166,19 @@ impl MemoryManager {
     }
 
     /// Takes a measurement, then gives access to the accounting state.
-    fn measured<T>(&self, look: impl FnOnce(&mut Figures) -> T) -> T {
-        let mut figures = self.figures.lock();
+    fn measured<T>(&self, look: impl FnOnce(&mut Accounting) -> T) -> T {
+        let mut stats = self.stats.lock();
         let mut resident = self.meter.bytes();
-        if resident + figures.taken > self.bytes_max / 100 * PURGE_PERCENT
+        if resident + stats.taken > self.bytes_max / 100 * PURGE_PERCENT
             && self.purged_at.lock().elapsed() >= PURGE_INTERVAL
         {
             samyama_base::allocator::purge();
             (*self.purged_at.lock(), resident) = (Instant::now(), self.meter.bytes());
-            figures.returned = 0;
+            stats.returned = 0;
         }
-        figures.measure(resident);
-        let result = look(&mut figures);
-        let headroom = self.growth_bytes_max().checked_signed_diff(figures.used()).unwrap_or(i64::MAX);
+        stats.measure(resident);
+        let result = look(&mut stats);
+        let headroom = self.growth_bytes_max().checked_signed_diff(stats.used()).unwrap_or(i64::MAX);
         self.headroom.store(headroom, Ordering::Relaxed);
         result
     }
@@ -190,8 +190,8 @@ impl MemoryManager {
     }
 
     /// Records the total number of nodes and relationships. `count` is only called under memory pressure.
-    fn note_entities(&self, count: impl FnOnce() -> u64) {
-        if self.figures.lock().rest <= self.bytes_max / 100 * DELETIONS_PERCENT {
+    fn record_entity_count(&self, count: impl FnOnce() -> u64) {
+        if self.stats.lock().rest <= self.bytes_max / 100 * DELETIONS_PERCENT {
             self.entities_peak.store(0, Ordering::Relaxed);
             return self.may_refill.store(false, Ordering::Relaxed);
         }
@@ -202,10 +202,10 @@ impl MemoryManager {
 
     /// Reserves `bytes`, or returns false if they are not available.
     pub fn take(&self, bytes: usize) -> bool {
-        self.measured(|figures| {
-            let fits = figures.used().saturating_add(bytes as u64) <= self.bytes_max;
+        self.measured(|stats| {
+            let fits = stats.used().saturating_add(bytes as u64) <= self.bytes_max;
             if fits {
-                figures.take(bytes as u64);
+                stats.take(bytes as u64);
             }
             fits
         })
@@ -213,11 +213,11 @@ impl MemoryManager {
 
     /// Reserves `bytes` unconditionally.
     pub(crate) fn overdraw(&self, bytes: usize) {
-        self.figures.lock().take(bytes as u64);
+        self.stats.lock().take(bytes as u64);
     }
 
-    pub fn give_back(&self, bytes: usize) {
-        self.figures.lock().give_back(bytes as u64);
+    pub fn release(&self, bytes: usize) {
+        self.stats.lock().release(bytes as u64);
     }
 
     /// Returns whether writes that grow the graph are rejected, as of the last measurement.
@@ -241,37 +241,37 @@ impl MemoryManager {
             return true;
         }
         // The added data is already in use. Logging it needs the same amount again.
-        self.measured(|figures| figures.used().saturating_add(bytes as u64) <= self.growth_bytes_max())
+        self.measured(|stats| stats.used().saturating_add(bytes as u64) <= self.growth_bytes_max())
     }
 
-    pub(crate) fn note_growth_refusal(&self) {
-        self.growth_refused.fetch_add(1, Ordering::Relaxed);
+    pub(crate) fn record_growth_rejection(&self) {
+        self.growth_rejected.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts a request that has failed for lack of memory.
-    pub fn note_refusal(&self) {
-        self.refused.fetch_add(1, Ordering::Relaxed);
+    pub fn record_rejection(&self) {
+        self.rejected.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub fn figures(&self) -> MemoryFigures {
-        let (used_bytes, taken_bytes) = self.measured(|figures| (figures.used(), figures.taken));
-        MemoryFigures {
+    pub fn stats(&self) -> MemoryStats {
+        let (used_bytes, taken_bytes) = self.measured(|stats| (stats.used(), stats.taken));
+        MemoryStats {
             bytes_max: self.bytes_max,
             used_bytes,
             taken_bytes,
-            refused: self.refused.load(Ordering::Relaxed),
-            growth_refused: self.growth_refused.load(Ordering::Relaxed),
+            rejected: self.rejected.load(Ordering::Relaxed),
+            growth_rejected: self.growth_rejected.load(Ordering::Relaxed),
         }
     }
 }
 
 /// Measures periodically until the manager is dropped.
-pub async fn keep_measuring(manager: Weak<MemoryManager>) {
+pub async fn run_measurements(manager: Weak<MemoryManager>) {
     for round in 1_u64.. {
-        tokio::time::sleep(MEASURE_EVERY).await;
+        tokio::time::sleep(MEASURE_INTERVAL).await;
         let Some(manager) = manager.upgrade() else { return };
         // Memory that the allocator has not released after a few seconds has been reused.
-        manager.measured(|figures| figures.returned -= figures.returned / 32);
+        manager.measured(|stats| stats.returned -= stats.returned / 32);
         if round.is_multiple_of(RETURN_EVERY) {
             return_freed_memory();
         }
@@ -279,10 +279,10 @@ pub async fn keep_measuring(manager: Weak<MemoryManager>) {
 }
 
 /// Tracks the entity count until the node stops.
-pub async fn keep_counting(manager: Arc<MemoryManager>, count: impl Fn() -> u64) {
+pub async fn track_entity_count(manager: Arc<MemoryManager>, count: impl Fn() -> u64) {
     loop {
-        manager.note_entities(&count);
-        tokio::time::sleep(MEASURE_EVERY).await;
+        manager.record_entity_count(&count);
+        tokio::time::sleep(MEASURE_INTERVAL).await;
     }
 }
 
@@ -299,49 +299,49 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_promised_counts_before_it_is_used_and_once_afterwards() {
-        let mut figures = Figures::default();
-        figures.measure(1_000);
-        assert_eq!(figures.used(), 1_000);
-        figures.take(250);
-        figures.measure(1_000);
-        assert_eq!(figures.used(), 1_250, "nothing of it is in use yet");
-        figures.measure(1_250);
-        assert_eq!(figures.used(), 1_250, "all of it is in use");
-        figures.measure(1_400);
-        assert_eq!(figures.used(), 1_400, "the graph has grown meanwhile");
+    fn reservations_are_counted_exactly_once() {
+        let mut stats = Accounting::default();
+        stats.measure(1_000);
+        assert_eq!(stats.used(), 1_000);
+        stats.take(250);
+        stats.measure(1_000);
+        assert_eq!(stats.used(), 1_250, "the reservation is still unused");
+        stats.measure(1_250);
+        assert_eq!(stats.used(), 1_250, "all of it is in use");
+        stats.measure(1_400);
+        assert_eq!(stats.used(), 1_400, "the graph has grown meanwhile");
     }
 
     #[test]
-    fn what_the_allocator_keeps_is_free_for_the_next() {
-        let mut figures = Figures::default();
-        figures.measure(1_000);
-        figures.take(500);
-        figures.measure(1_500);
-        figures.give_back(500);
-        figures.measure(1_500);
-        assert_eq!(figures.used(), 1_000, "the allocator has not returned it yet");
-        figures.take(500);
-        figures.measure(1_500);
-        assert_eq!(figures.used(), 1_500);
-        figures.give_back(500);
-        figures.measure(1_000);
-        assert_eq!((figures.used(), figures.returned), (1_000, 0), "it has been returned");
+    fn memory_held_by_the_allocator_is_available() {
+        let mut stats = Accounting::default();
+        stats.measure(1_000);
+        stats.take(500);
+        stats.measure(1_500);
+        stats.release(500);
+        stats.measure(1_500);
+        assert_eq!(stats.used(), 1_000, "the allocator has not returned it yet");
+        stats.take(500);
+        stats.measure(1_500);
+        assert_eq!(stats.used(), 1_500);
+        stats.release(500);
+        stats.measure(1_000);
+        assert_eq!((stats.used(), stats.returned), (1_000, 0), "it has been returned");
     }
 
     #[test]
-    fn what_was_taken_and_never_used_hides_no_growth() {
-        let mut figures = Figures::default();
-        figures.measure(1_000);
-        figures.take(500);
-        figures.give_back(500);
-        figures.measure(1_000);
-        figures.measure(1_300);
-        assert_eq!(figures.used(), 1_300);
+    fn unused_reservations_do_not_hide_growth() {
+        let mut stats = Accounting::default();
+        stats.measure(1_000);
+        stats.take(500);
+        stats.release(500);
+        stats.measure(1_000);
+        stats.measure(1_300);
+        assert_eq!(stats.used(), 1_300);
     }
 
     #[test]
-    fn who_wants_more_than_there_is_gets_nothing() {
+    fn an_oversized_reservation_reserves_nothing() {
         let manager = MemoryManager::new(u64::MAX / 2);
         assert!(manager.take(1 << 30));
         assert!(!manager.take(usize::MAX));

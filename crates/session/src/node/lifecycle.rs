@@ -42,7 +42,7 @@ impl Lifecycle {
         self.ended.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub fn begin_to_drain(&self) {
+    pub fn start_draining(&self) {
         self.draining.store(true, Ordering::Release);
     }
 
@@ -64,7 +64,7 @@ impl Lifecycle {
     /// Returns the callback that stops the node after an uncaught panic.
     pub fn end_node(self: &Arc<Self>) -> EndNode {
         let lifecycle = Arc::clone(self);
-        Arc::new(move |why| lifecycle.end(Err(why)))
+        Arc::new(move |reason| lifecycle.end(Err(reason)))
     }
 
     /// Returns why the node has failed and must be stopped, or None if it has not failed.

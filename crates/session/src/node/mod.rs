@@ -1,9 +1,9 @@
 //! Node-wide state shared by all databases: settings, sessions, threads and limits.
 
+pub mod archive_sources;
 pub mod databases;
 pub(crate) mod interrupt;
 pub mod lifecycle;
-pub mod offers;
 pub mod old_views;
 pub(crate) mod own_address;
 pub mod procedures;
@@ -29,10 +29,10 @@ use samyama_replica::catalog::{DatabaseRecord, SharedCatalog, SystemCatalog};
 use samyama_replica::engine::cores::CORES;
 use tokio::sync::futures::Notified;
 
+use self::archive_sources::ClosedHistories;
 use self::databases::seeds::Seeds;
 use self::databases::{DatabaseLookup, OpenDatabases, placement};
 use self::lifecycle::Lifecycle;
-use self::offers::ClosedHistories;
 use self::own_address::OwnAddress;
 use self::procedures::{ProcedureRegistry, SessionProcedure};
 use self::sessions::SessionRegistry;
@@ -165,9 +165,9 @@ impl NodeContext {
     }
 
     /// Waits until this node has applied the first transaction of the cluster. Returns false if that takes too long.
-    pub async fn wait_until_initialised(&self, timeout: Duration) -> bool {
+    pub async fn wait_until_initialized(&self, timeout: Duration) -> bool {
         let mut changes = self.shared_catalog().changes();
-        tokio::time::timeout(timeout, changes.wait_for(|_| self.catalog().is_initialised())).await.is_ok()
+        tokio::time::timeout(timeout, changes.wait_for(|_| self.catalog().is_initialized())).await.is_ok()
     }
 
     pub fn shared_catalog(&self) -> &Arc<SharedCatalog> {
@@ -180,8 +180,8 @@ impl NodeContext {
     }
 
     /// Starts managing this node's replicas.
-    pub fn keep_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) {
-        if let Some(replicas) = self.raft.as_ref().and_then(|raft| raft.keep_replicas(host)) {
+    pub fn manage_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) {
+        if let Some(replicas) = self.raft.as_ref().and_then(|raft| raft.manage_replicas(host)) {
             self.replicas.get_or_init(|| replicas);
         }
     }
@@ -275,19 +275,19 @@ impl NodeContext {
 
     /// Returns why this node is not a member of a cluster and serves no clients. Returns None if it is a
     /// member.
-    pub fn no_member(&self) -> Option<String> {
+    pub fn not_a_member(&self) -> Option<String> {
         match self.raft.as_ref()?.membership_state() {
             MembershipState::Member => None,
             MembershipState::Waiting => {
                 Some("this node is waiting to be added to its cluster: `samyama cluster add`".into())
             }
-            MembershipState::Removed(why) => Some(why),
+            MembershipState::Removed(reason) => Some(reason),
         }
     }
 
     /// Returns whether a member was rejected because it came back with a different disk.
-    pub fn is_refused(&self, member: MemberId) -> bool {
-        self.raft.as_ref().is_some_and(|raft| raft.is_refused(member))
+    pub fn is_rejected(&self, member: MemberId) -> bool {
+        self.raft.as_ref().is_some_and(|raft| raft.is_rejected(member))
     }
 
     /// Returns the log fsync latencies, or None for an in-memory node.
@@ -303,9 +303,9 @@ impl NodeContext {
     /// Renews the lease on `system`, ends the sessions of removed users, and maintains the audit log, until
     /// the runtime ends.
     pub async fn maintain_security(self: Arc<Self>) {
-        let Security { authority, audit, .. } = &self.security;
+        let Security { lease, audit, .. } = &self.security;
         tokio::join!(
-            authority.keep_lease(),
+            lease.maintain_lease(),
             self.registry.follow_users(self.shared_catalog()),
             audit.maintain()
         );
@@ -318,7 +318,7 @@ impl NodeContext {
         self.raft.iter().for_each(RaftProcess::announce_crash);
     }
 
-    pub fn begin_to_stop(&self) {
+    pub fn mark_stopping(&self) {
         self.stopping.store(true, Ordering::Release);
     }
 

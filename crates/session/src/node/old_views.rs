@@ -14,14 +14,14 @@ use super::sessions::ViewHolder;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Transactions are tracked when the growth headroom is below this percentage of the limit.
-const FOLLOWED_BELOW_PERCENT: u64 = 40;
+const TRACK_BELOW_PERCENT: u64 = 40;
 /// Below this headroom they are terminated, if their database's old views may pin at least
-/// `KEPT_PERCENT_MIN`.
-const ENDED_BELOW_PERCENT: u64 = 10;
-const KEPT_PERCENT_MIN: u64 = 5;
+/// `PINNED_PERCENT_MIN`.
+const TERMINATE_BELOW_PERCENT: u64 = 10;
+const PINNED_PERCENT_MIN: u64 = 5;
 /// Below this headroom even a single view is terminated. Otherwise a reader could cause overwrites to be
 /// rejected.
-const SINGLE_ENDED_BELOW_PERCENT: u64 = 5;
+const TERMINATE_SINGLE_BELOW_PERCENT: u64 = 5;
 
 /// The database's cumulative allocation when each transaction was first seen, by transaction number.
 type FirstSeen = HashMap<u64, u64>;
@@ -32,11 +32,11 @@ pub async fn limit_old_views(node_context: Arc<NodeContext>) {
     let part = |percent: u64| memory.bytes_max / 100 * percent;
     loop {
         tokio::time::sleep(INTERVAL).await;
-        if memory.headroom() >= part(FOLLOWED_BELOW_PERCENT).cast_signed() {
+        if memory.headroom() >= part(TRACK_BELOW_PERCENT).cast_signed() {
             first_seen.clear();
         } else if let Some((bytes, oldest_first)) = largest_holders(&node_context, &mut first_seen)
-            && bytes >= part(KEPT_PERCENT_MIN)
-            && memory.measure_headroom() < part(ENDED_BELOW_PERCENT).cast_signed()
+            && bytes >= part(PINNED_PERCENT_MIN)
+            && memory.measure_headroom() < part(TERMINATE_BELOW_PERCENT).cast_signed()
         {
             let ended = &oldest_first[..oldest_first.len().div_ceil(2)];
             tracing::warn!(
@@ -62,18 +62,20 @@ fn largest_holders(node_context: &NodeContext, first_seen: &mut FirstSeen) -> Op
         }
     }
     let memory = &node_context.memory;
-    let views_allowed =
-        u64::from(memory.headroom() >= (memory.bytes_max / 100 * SINGLE_ENDED_BELOW_PERCENT).cast_signed());
+    let views_allowed = u64::from(
+        memory.headroom() >= (memory.bytes_max / 100 * TERMINATE_SINGLE_BELOW_PERCENT).cast_signed(),
+    );
     let estimates = node_context.databases().into_iter().filter_map(|database| {
         let (mut holders, allocated) =
             (by_database.remove(&database.name)?, database.replica.allocated_bytes());
-        first_seen
-            .extend(holders.iter().map(|one| (one.number, *earlier.get(&one.number).unwrap_or(&allocated))));
-        holders.retain(|one| earlier.get(&one.number).is_some_and(|then| *then < allocated));
-        holders.sort_by_key(|one| earlier[&one.number]);
+        first_seen.extend(
+            holders.iter().map(|holder| (holder.number, *earlier.get(&holder.number).unwrap_or(&allocated))),
+        );
+        holders.retain(|holder| earlier.get(&holder.number).is_some_and(|then| *then < allocated));
+        holders.sort_by_key(|holder| earlier[&holder.number]);
         let replaced_bytes = allocated - earlier[&holders.first()?.number];
         let view = &database.published().view;
-        let views = holders.iter().map(|one| one.views).sum::<u64>() - views_allowed;
+        let views = holders.iter().map(|holder| holder.views).sum::<u64>() - views_allowed;
         Some((replaced_bytes.min(views * 2 * (view.size_bytes() + view.index_bytes())), holders))
     });
     estimates.max_by_key(|(bytes, _)| *bytes)

@@ -33,7 +33,7 @@ impl OwnAddress {
         if !self.advertised.is_empty() {
             return &self.advertised;
         }
-        if can_be_dialled(recorded) && (self.listed || !is_alone) {
+        if is_routable(recorded) && (self.listed || !is_alone) {
             return recorded;
         }
         client.unwrap_or(recorded)
@@ -42,7 +42,7 @@ impl OwnAddress {
 
 /// Returns false for an empty string and for wildcard addresses such as `0.0.0.0:7687`, which remote clients
 /// cannot connect to.
-pub(crate) fn can_be_dialled(address: &str) -> bool {
+pub(crate) fn is_routable(address: &str) -> bool {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let ip = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
     !host.is_empty() && !ip.is_ok_and(|ip| ip.is_unspecified())

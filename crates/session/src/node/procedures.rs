@@ -109,7 +109,7 @@ impl ProcedureRegistry {
     pub fn encode(&self) -> Arc<[u8]> {
         let defined = self.defined.read();
         let all: Vec<_> =
-            self.built_in.values().chain(defined.values()).map(|one| one.declaration()).collect();
+            self.built_in.values().chain(defined.values()).map(|procedure| procedure.declaration()).collect();
         // Writing strings and lists to a vector cannot fail.
         rmp_serde::to_vec_named(&all).unwrap_or_default().into()
     }

@@ -98,14 +98,14 @@ impl QueryCompiler for SessionState {
         wait_limits: &WaitLimits,
     ) -> Result<CompiledText, ExecError> {
         if text.len() > QUERY_BYTES_MAX {
-            let why = format!("its query has {} bytes; {QUERY_BYTES_MAX} are allowed", text.len());
-            return Err(ExecError::call_failed("procedure", procedure, &why));
+            let reason = format!("its query has {} bytes; {QUERY_BYTES_MAX} are allowed", text.len());
+            return Err(ExecError::call_failed("procedure", procedure, &reason));
         }
         // Plan against the published graph, as usual. The statement's graph may be filtered by privileges,
         // and plans must not depend on the user.
         let Database { replica, plans, .. } = &*self.database;
         let prepared =
-            match replica.with_published(|published| plans.remembered(text, parameters, &published.view)) {
+            match replica.with_published(|published| plans.cached(text, parameters, &published.view)) {
                 Some(prepared) => prepared,
                 None if wait_limits.may_wait => self.compile_now(procedure, text, parameters, wait_limits)?,
                 None => return Err(ExecError::budget_spent()),

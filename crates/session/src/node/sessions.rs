@@ -56,7 +56,7 @@ struct SessionActivity {
 }
 
 /// The number of ids that a session reserves at a time, to avoid contention on a shared counter.
-const NUMBERS_TAKEN: u64 = 64;
+const ID_BLOCK_SIZE: u64 = 64;
 
 /// An open explicit transaction or auto-commit statement.
 struct Current {
@@ -99,9 +99,9 @@ impl ViewHolder {
 
 impl SessionActivity {
     /// Terminates the session's transaction if it matches, and returns whether it did.
-    fn terminate_if(&self, is_meant: impl FnOnce(&Current) -> bool) -> bool {
+    fn terminate_if(&self, is_target: impl FnOnce(&Current) -> bool) -> bool {
         let mut current = self.current.lock();
-        let Some(current) = current.as_mut().filter(|current| is_meant(current)) else { return false };
+        let Some(current) = current.as_mut().filter(|current| is_target(current)) else { return false };
         current.is_terminated = true;
         self.interrupt.raise();
         true
@@ -111,12 +111,12 @@ impl SessionActivity {
 /// A session's entry in the registry. Dropping it removes the session.
 pub struct SessionRegistration {
     registry: Arc<SessionRegistry>,
-    doing: Arc<SessionActivity>,
+    activity: Arc<SessionActivity>,
 }
 
 impl Drop for SessionRegistration {
     fn drop(&mut self) {
-        self.registry.open.lock().remove(&self.doing.connection);
+        self.registry.open.lock().remove(&self.activity.connection);
     }
 }
 
@@ -136,10 +136,10 @@ impl OwnTransaction {
     }
 
     /// Records what the running command changes. The command may run more than once.
-    pub fn note_change(&self, fields: serde_json::Value, is_permanent: bool) {
+    pub fn record_change(&self, fields: serde_json::Value, is_permanent: bool) {
         if let Some(current) = self.current.lock().as_mut() {
             let change = AuditedChange {
-                statement: redaction::of_admitted(&current.query).into(),
+                statement: redaction::redact_admitted(&current.query).into(),
                 fields,
                 is_permanent,
             };
@@ -194,26 +194,29 @@ pub fn check_metadata(metadata: &Map) -> Result<(), Failure> {
 impl SessionRegistration {
     /// Returns None for an in-process session.
     pub fn connection(&self) -> Option<&ClientConnection> {
-        self.doing.socket.as_deref()
+        self.activity.socket.as_deref()
     }
 
     pub fn own_transaction(&self) -> OwnTransaction {
-        OwnTransaction { session_id: Arc::clone(&self.doing.id), current: Arc::clone(&self.doing.current) }
+        OwnTransaction {
+            session_id: Arc::clone(&self.activity.id),
+            current: Arc::clone(&self.activity.current),
+        }
     }
 
     pub fn listing(&self) -> TransactionListing {
-        let number = self.doing.current.lock().as_ref().map_or(0, |current| current.number);
-        TransactionListing { number, blocked_by: Some(Arc::clone(&self.doing.blocked_by)) }
+        let number = self.activity.current.lock().as_ref().map_or(0, |current| current.number);
+        TransactionListing { number, blocked_by: Some(Arc::clone(&self.activity.blocked_by)) }
     }
 
-    pub fn note_user(&self, principal: &Principal) {
-        *self.doing.principal.lock() = principal.clone();
+    pub fn set_user(&self, principal: &Principal) {
+        *self.activity.principal.lock() = principal.clone();
     }
 
     pub fn begin(&self, database: &Arc<str>, options: &TransactionOptions) {
         let current =
-            self.registry.current(&self.doing, database, Arc::from(""), Some(&options.metadata), true);
-        *self.doing.current.lock() = Some(Current { parent_session: options.parent_session, ..current });
+            self.registry.current(&self.activity, database, Arc::from(""), Some(&options.metadata), true);
+        *self.activity.current.lock() = Some(Current { parent_session: options.parent_session, ..current });
     }
 
     /// Records the start of a statement, either auto-commit or in the open transaction.
@@ -225,7 +228,7 @@ impl SessionRegistration {
         results_open: usize,
     ) {
         let query = redaction::retained(query);
-        let mut current = self.doing.current.lock();
+        let mut current = self.activity.current.lock();
         match &mut *current {
             Some(current) if current.is_explicit => {
                 // The first statement can move its transaction to another database.
@@ -235,24 +238,24 @@ impl SessionRegistration {
                 current.results_open = results_open as u64;
             }
             _ => {
-                *current = Some(self.registry.current(&self.doing, database, query, metadata, false));
+                *current = Some(self.registry.current(&self.activity, database, query, metadata, false));
             }
         }
     }
 
     /// Returns whether an operator terminated the current transaction.
     pub fn is_terminated(&self) -> bool {
-        self.doing.current.lock().as_ref().is_some_and(|current| current.is_terminated)
+        self.activity.current.lock().as_ref().is_some_and(|current| current.is_terminated)
     }
 
     /// Records the end of an auto-commit statement or, with `transaction`, of any transaction.
     pub fn end(&self, transaction: bool) {
-        let mut current = self.doing.current.lock();
+        let mut current = self.activity.current.lock();
         if let Some(ended) = current.take_if(|current| transaction || !current.is_explicit)
             && ended.is_terminated
         {
             // The termination came too late and must not affect the next statement.
-            self.doing.interrupt.clear();
+            self.activity.interrupt.clear();
         }
     }
 
@@ -260,7 +263,7 @@ impl SessionRegistration {
     /// query may still run under the old one, and their Python workers are about to be killed.
     pub fn abort(&self) {
         self.end(true);
-        self.doing.id.fetch_add(1, Ordering::Relaxed);
+        self.activity.id.fetch_add(1, Ordering::Relaxed);
     }
 }
 
@@ -286,7 +289,7 @@ impl SessionRegistry {
         let connection = self.next_connection.fetch_add(1, Ordering::Relaxed) + 1;
         let (current, numbers) = (Arc::default(), Mutex::default());
         let principal = Mutex::default();
-        let doing = SessionActivity {
+        let activity = SessionActivity {
             connection,
             id: Arc::new(RandomState::new().hash_one(connection).cast_signed().into()),
             info,
@@ -298,31 +301,31 @@ impl SessionRegistry {
             numbers,
             blocked_by: Arc::default(),
         };
-        let doing = Arc::new(doing);
-        self.open.lock().insert(connection, Arc::clone(&doing));
-        SessionRegistration { registry: Arc::clone(self), doing }
+        let activity = Arc::new(activity);
+        self.open.lock().insert(connection, Arc::clone(&activity));
+        SessionRegistration { registry: Arc::clone(self), activity }
     }
 
     /// Returns the number for the id of a session's next transaction. It is unique on this node, and
     /// increases within a session.
     fn number(&self, numbers: &mut Range<u64>) -> u64 {
         numbers.next().unwrap_or_else(|| {
-            let first = self.next_transaction.fetch_add(NUMBERS_TAKEN, Ordering::Relaxed) + 1;
-            *numbers = first + 1..first + NUMBERS_TAKEN;
+            let first = self.next_transaction.fetch_add(ID_BLOCK_SIZE, Ordering::Relaxed) + 1;
+            *numbers = first + 1..first + ID_BLOCK_SIZE;
             first
         })
     }
 
     fn current(
         &self,
-        doing: &SessionActivity,
+        activity: &SessionActivity,
         database: &Arc<str>,
         query: Arc<str>,
         metadata: Option<&Arc<Map>>,
         is_explicit: bool,
     ) -> Current {
         Current {
-            number: self.number(&mut doing.numbers.lock()),
+            number: self.number(&mut activity.numbers.lock()),
             database: Arc::clone(database),
             query,
             queries: 1,
@@ -380,26 +383,28 @@ impl SessionRegistry {
     /// Returns the number of local clients with a request or transaction in progress. Forwarded clients are
     /// excluded because they can fail over.
     pub fn busy_clients(&self) -> usize {
-        let is_busy = |doing: &Arc<SessionActivity>| {
-            doing.info.forwarded_by.is_none() && doing.current.lock().is_some()
+        let is_busy = |activity: &Arc<SessionActivity>| {
+            activity.info.forwarded_by.is_none() && activity.current.lock().is_some()
         };
-        self.sessions().iter().filter(|doing| is_busy(doing)).count()
+        self.sessions().iter().filter(|activity| is_busy(activity)).count()
     }
 
     /// Returns a row per active transaction, oldest first. Empty `ids` selects all.
     pub fn transactions(&self, ids: &[Value]) -> Vec<Row> {
         let now = now_ns();
-        let row = |doing: &Arc<SessionActivity>| {
-            let current = doing.current.lock();
+        let row = |activity: &Arc<SessionActivity>| {
+            let current = activity.current.lock();
             let current = current.as_ref()?;
             let id = current.id();
-            let status = match doing.blocked_by.load(Ordering::Relaxed) {
+            let status = match activity.blocked_by.load(Ordering::Relaxed) {
                 _ if current.is_terminated => "Terminated".to_owned(),
                 0 => "Running".to_owned(),
                 holder => format!("Blocked by: [{}]", transaction_id(&current.database, holder)),
             };
-            let is_asked =
-                ids.is_empty() || ids.iter().any(|one| matches!(one, Value::String(one) if **one == id));
+            let is_requested = ids.is_empty()
+                || ids
+                    .iter()
+                    .any(|candidate| matches!(candidate, Value::String(candidate) if **candidate == id));
             let in_seconds =
                 |ns: i128| ((ns / 1_000_000_000) as i64, (ns / 1_000_000 % 1_000) as u32 * 1_000_000);
             let (seconds, nanoseconds) = in_seconds(current.began_ns);
@@ -410,10 +415,10 @@ impl SessionRegistry {
                 ("database", Value::String(Arc::clone(&current.database))),
                 ("currentQueryId", Value::from(format!("{id}-query-{}", current.queries))),
                 ("transactionId", id.into()),
-                ("connectionId", connection_id(doing).into()),
-                ("clientAddress", client_address(doing).into()),
-                ("username", user(doing)),
-                ("currentQuery", redaction::of_admitted(&current.query).into()),
+                ("connectionId", connection_id(activity).into()),
+                ("clientAddress", client_address(activity).into()),
+                ("username", user(activity)),
+                ("currentQuery", redaction::redact_admitted(&current.query).into()),
                 ("startTime", to_text(&start).into()),
                 ("elapsedTime", Value::Duration(elapsed.into())),
                 ("status", status.into()),
@@ -421,7 +426,7 @@ impl SessionRegistry {
                 ("outerTransactionId", "".into()),
                 ("parameters", Map::new().into()),
             ];
-            is_asked.then_some(((current.began_ns, current.number), row))
+            is_requested.then_some(((current.began_ns, current.number), row))
         };
         self.sessions().iter().filter_map(row).collect::<BTreeMap<_, _>>().into_values().collect()
     }
@@ -437,7 +442,7 @@ impl SessionRegistry {
                     user = session.principal.try_lock_for(LOCK_TIMEOUT).as_deref().map(Principal::name),
                     client = client_address(session),
                     elapsed_ms = ((now_ns() - current.began_ns) / 1_000_000) as i64,
-                    query = redaction::of_admitted(&current.query),
+                    query = redaction::redact_admitted(&current.query),
                     "running at the time of the crash"
                 );
             }
@@ -446,14 +451,14 @@ impl SessionRegistry {
 
     /// Returns a row for each session.
     pub fn connections(&self) -> Vec<Row> {
-        let row = |doing: &Arc<SessionActivity>| {
+        let row = |activity: &Arc<SessionActivity>| {
             vec![
-                ("connectionId", Value::from(connection_id(doing))),
-                ("connectMillis", Value::Integer((doing.connected_ns / 1_000_000) as i64)),
-                ("connector", if doing.info.peer.is_some() { "bolt" } else { "embedded" }.into()),
-                ("username", user(doing)),
-                ("userAgent", Value::String(Arc::clone(&doing.info.user_agent))),
-                ("clientAddress", client_address(doing).into()),
+                ("connectionId", Value::from(connection_id(activity))),
+                ("connectMillis", Value::Integer((activity.connected_ns / 1_000_000) as i64)),
+                ("connector", if activity.info.peer.is_some() { "bolt" } else { "embedded" }.into()),
+                ("username", user(activity)),
+                ("userAgent", Value::String(Arc::clone(&activity.info.user_agent))),
+                ("clientAddress", client_address(activity).into()),
             ]
         };
         self.sessions().iter().map(row).collect()
@@ -468,9 +473,9 @@ impl SessionRegistry {
         let sessions: BTreeMap<_, _> = self.sessions().into_iter().filter_map(with_id).collect();
         let end = |id: &Value| {
             let Value::String(id) = id else { return (id.clone(), "A transaction id must be a string.") };
-            let is_meant = |current: &Current| current.id() == id.as_ref();
-            let is_found =
-                is_permitted(id) && sessions.get(&**id).is_some_and(|doing| doing.terminate_if(is_meant));
+            let is_target = |current: &Current| current.id() == id.as_ref();
+            let is_found = is_permitted(id)
+                && sessions.get(&**id).is_some_and(|activity| activity.terminate_if(is_target));
             (
                 Value::String(Arc::clone(id)),
                 if is_found { "Transaction terminated." } else { "Transaction not found." },
@@ -492,14 +497,14 @@ async fn close_later(session: Weak<SessionActivity>, gone: Principal) {
     }
 }
 
-fn user(doing: &SessionActivity) -> Value {
-    doing.principal.lock().name().into()
+fn user(activity: &SessionActivity) -> Value {
+    activity.principal.lock().name().into()
 }
 
-fn connection_id(doing: &SessionActivity) -> String {
-    format!("bolt-{}", doing.connection)
+fn connection_id(activity: &SessionActivity) -> String {
+    format!("bolt-{}", activity.connection)
 }
 
-fn client_address(doing: &SessionActivity) -> String {
-    doing.info.peer.map(|peer| peer.to_string()).unwrap_or_default()
+fn client_address(activity: &SessionActivity) -> String {
+    activity.info.peer.map(|peer| peer.to_string()).unwrap_or_default()
 }

@@ -33,7 +33,7 @@ pub struct SlowStatement {
 pub struct SlowStatements(Mutex<VecDeque<SlowStatement>>);
 
 impl SlowStatements {
-    pub fn note(&self, statement: SlowStatement) {
+    pub fn record(&self, statement: SlowStatement) {
         let mut newest = self.0.lock();
         newest.truncate(STATEMENTS_MAX - 1);
         newest.push_front(statement);

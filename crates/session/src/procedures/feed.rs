@@ -12,7 +12,7 @@ use samyama_replica::history::changes::{self, CaptureMode};
 use samyama_replica::history::record::Record;
 use samyama_replica::history::segment::HistorySegment;
 
-use super::history::{BATCH_ROWS, damaged, demand_whole_history, last_number};
+use super::history::{BATCH_ROWS, corrupt, demand_whole_history, last_number};
 use super::number;
 use crate::database::Database;
 use crate::history::cursor::{Cursor, Source, invalid_identifier};
@@ -175,23 +175,27 @@ impl Feed {
     ) -> Result<bool, ExecError> {
         let database = Arc::clone(&self.database);
         let all = record.changes.ok_or_else(|| scan_failure(&database.replica.history.lock()))?;
-        let origin = record.origin().map_err(damaged)?;
+        let origin = record.origin().map_err(corrupt)?;
         let server =
             self.servers.iter().find(|(id, _)| *id == origin.connection.node && origin.connection.is_bolt);
-        let metadata: Arc<Map> =
-            events::metadata(record, &origin, &database, server.map(|one| one.1.clone()).unwrap_or_default())
-                .into();
+        let metadata: Arc<Map> = events::metadata(
+            record,
+            &origin,
+            &database,
+            server.map(|entry| entry.1.clone()).unwrap_or_default(),
+        )
+        .into();
         let (whole, mut rest) = (Cursor::after(self.source, record.position), &all[self.offset..]);
         while !rest.is_empty() && found.len() < BATCH_ROWS {
             let (mut change, seq) = (rest, self.seq);
-            changes::skip(&mut rest).map_err(damaged)?;
+            changes::skip(&mut rest).map_err(corrupt)?;
             (self.offset, self.seq) = (all.len() - rest.len(), seq + 1);
             if seq < self.seen {
                 context.step()?;
                 continue;
             }
             (0..=self.selectors.len()).try_for_each(|_| context.step())?;
-            let change = changes::take(&mut change).map_err(damaged)?;
+            let change = changes::take(&mut change).map_err(corrupt)?;
             let event = Names { graph: context.graph_for(Read::Names), uuid: &database.uuid }.event(&change);
             if self.selectors.want(&event, &metadata) {
                 // The identifier of the last change stays valid when its transaction leaves the history.

@@ -16,10 +16,10 @@ use samyama_replica::history::record::Record;
 use super::number;
 use crate::admit::databases;
 use crate::database::Database;
-use crate::failures::{as_error, of_read};
+use crate::failures::{as_error, from_read_error};
 use crate::history::events::Names;
-use crate::history::past::{self, gone, not_kept};
-use crate::history::request::Moment;
+use crate::history::request::PointInTime;
+use crate::history::time_travel::{self, gone, not_kept};
 use crate::history::time_value;
 use crate::node::databases::{DatabaseLookup, seeds};
 use crate::node::procedures::SessionNative;
@@ -55,7 +55,7 @@ pub const PROCEDURES: &[SessionNative] = &[
     },
 ];
 
-pub(super) fn damaged(error: FormatError) -> ExecError {
+pub(super) fn corrupt(error: FormatError) -> ExecError {
     ExecError::internal(format!("the history cannot be read: {error}"))
 }
 
@@ -135,7 +135,7 @@ impl RowCursor for Transactions {
             let head = [number(record.position.number), time_value(record.position.commit_us)];
             Ok([
                 &head[..],
-                &record.origin().map_err(damaged)?.users_and_metadata(),
+                &record.origin().map_err(corrupt)?.users_and_metadata(),
                 &record.counts.map(number),
             ]
             .concat())
@@ -175,9 +175,10 @@ fn changes_of(
     let bytes = match (record.changes, record.undo_log) {
         (Some(changes), _) if record.mode == CaptureMode::Full => changes.to_vec(),
         (_, Some(undo_log)) => {
-            let present = state.database.published().view.clone();
-            require_loaded(&present)?;
-            let after = past::graph_at(state, wanted.min(present.transaction_number()), &present, &limits)?;
+            let current = state.database.published().view.clone();
+            require_loaded(&current)?;
+            let after =
+                time_travel::graph_at(state, wanted.min(current.transaction_number()), &current, &limits)?;
             // The index of the undo log takes 24 bytes for an effect of at least 2, and the result is copied once.
             context.ensure_memory(12 * undo_log.len())?;
             let bytes_max =
@@ -203,7 +204,7 @@ impl RowCursor for Changes {
         }
         let names =
             Names { graph: context.graph_for(Read::Names), uuid: &context.caller().resources.database_uuid };
-        let row = vec![number(self.seq), names.event(&changes::take(&mut rest).map_err(damaged)?).into()];
+        let row = vec![number(self.seq), names.event(&changes::take(&mut rest).map_err(corrupt)?).into()];
         (self.offset, self.seq) = (self.bytes.len() - rest.len(), self.seq + 1);
         Ok(Some(vec![row]))
     }
@@ -224,22 +225,23 @@ fn seed_from(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn
         return Err(ExecError::argument_error("InvalidArgumentValue", message));
     }
     let database = databases::find(node_context, name).map_err(as_error)?;
-    node_context.block_on(database.read_index())?.map_err(|error| as_error(of_read(&error)))?;
+    node_context.block_on(database.read_index())?.map_err(|error| as_error(from_read_error(&error)))?;
     let published = database.published();
     require_loaded(&published.view)?;
     if published.is_closed {
         return Err(as_error(databases::closed(name)));
     }
-    let moment = match as_of {
-        Value::Null => Moment::Transaction(published.view.transaction_number()),
-        given => Moment::of(given)
-            .ok_or_else(|| ExecError::argument_error("InvalidArgumentValue", Moment::refusal("asOf")))?,
+    let point_in_time = match as_of {
+        Value::Null => PointInTime::Transaction(published.view.transaction_number()),
+        given => PointInTime::of(given).ok_or_else(|| {
+            ExecError::argument_error("InvalidArgumentValue", PointInTime::rejection("asOf"))
+        })?,
     };
     let (transaction, memory) = (transaction.clone(), memory.clone());
     let source =
         SessionState { node_context: Arc::clone(node_context), database, transaction, memory, client: None };
-    let wanted = past::number_of(&source, moment, &published.view)?;
-    let graph = past::graph_at(&source, wanted, &published.view, &context.wait_limits())?;
+    let wanted = time_travel::number_of(&source, point_in_time, &published.view)?;
+    let graph = time_travel::graph_at(&source, wanted, &published.view, &context.wait_limits())?;
     let seed = copied(&graph.view, &source)
         .map_err(|error| ExecError::memory_limit(format!("`{name}` cannot be copied: {error}.")))?;
     rows(vec![vec![node_context.seeds.keep(seed).into()]])

@@ -44,7 +44,7 @@ pub const PROCEDURES: &[SessionNative] = &[
         description: "Recent leader changes seen by this node, oldest first. Only the election winner knows the \
              reason.",
         privileges: &[Action::ShowServer],
-        ..SessionNative::dbms(|_, session, context| listed(context, of_each_database(session, elections)))
+        ..SessionNative::dbms(|_, session, context| listed(context, rows_per_database(session, elections)))
     },
     SessionNative {
         signature: "samyama.replication() :: (database :: STRING, serverId :: INTEGER, voter :: BOOLEAN, \
@@ -52,14 +52,14 @@ pub const PROCEDURES: &[SessionNative] = &[
         description: "Replication lag and time since last contact for each member of the databases that this node \
              leads.",
         privileges: &[Action::ShowServer],
-        ..SessionNative::dbms(|_, session, context| listed(context, of_each_database(session, replication)))
+        ..SessionNative::dbms(|_, session, context| listed(context, rows_per_database(session, replication)))
     },
     SessionNative {
         signature: "samyama.archive() :: (database :: STRING, archivedTxId :: INTEGER, lagMillis :: INTEGER)",
         description: "Archiving progress for each database on this node, and the age of the oldest unarchived \
              transaction.",
         privileges: &[Action::ShowServer],
-        ..SessionNative::dbms(|_, session, context| listed(context, of_each_database(session, archive)))
+        ..SessionNative::dbms(|_, session, context| listed(context, rows_per_database(session, archive)))
     },
     SessionNative {
         signature: "samyama.flushTimes() :: (upToMicros :: INTEGER, count :: INTEGER)",
@@ -131,7 +131,7 @@ fn slow_statements(_: &[Value], session: &Arc<SessionState>, context: &mut dyn P
     listed(context, found)
 }
 
-fn of_each_database(session: &SessionState, list: fn(&Arc<Database>) -> Vec<Row>) -> Vec<Row> {
+fn rows_per_database(session: &SessionState, list: fn(&Arc<Database>) -> Vec<Row>) -> Vec<Row> {
     session.node_context.databases().iter().flat_map(list).collect()
 }
 
@@ -160,7 +160,7 @@ fn sentence(text: Option<String>) -> Value {
 
 fn node(node_context: &NodeContext) -> Row {
     let (status, lifecycle) = (node_context.system().raft.status(), &node_context.lifecycle);
-    let failure = lifecycle.failure().map(|why| why.to_string()).or(status.fatal);
+    let failure = lifecycle.failure().map(|reason| reason.to_string()).or(status.fatal);
     let state = match &status.membership_state {
         _ if failure.is_some() => "failed",
         _ if lifecycle.is_draining() => "stopping",
@@ -168,7 +168,7 @@ fn node(node_context: &NodeContext) -> Row {
         MembershipState::Waiting => "waiting",
         MembershipState::Removed(_) => "removed",
     };
-    let memory = node_context.memory.figures();
+    let memory = node_context.memory.stats();
     let disk = node_context.settings.data_directory.as_deref().and_then(os_usage::file_system);
     let log_bytes: u64 =
         node_context.databases().iter().map(|database| database.raft.status().log_bytes).sum();
@@ -178,7 +178,7 @@ fn node(node_context: &NodeContext) -> Row {
         ("version", env!("CARGO_PKG_VERSION").into()),
         ("startedMillis", number(started)),
         ("status", state.into()),
-        ("problem", sentence(failure.or(status.shortage).or_else(|| node_context.no_member()))),
+        ("problem", sentence(failure.or(status.shortage).or_else(|| node_context.not_a_member()))),
         ("change", sentence(status.change)),
         ("memoryUsed", number(memory.used_bytes)),
         ("memoryLimit", number(memory.bytes_max)),
@@ -187,7 +187,7 @@ fn node(node_context: &NodeContext) -> Row {
         ("diskTotal", number(disk.map(|disk| disk.total_bytes))),
         ("logBytes", number(log_bytes)),
         ("connections", number(node_context.connections.open.load(Ordering::Relaxed))),
-        ("connectionsLimit", number(node_context.connections.most.load(Ordering::Relaxed))),
+        ("connectionsLimit", number(node_context.connections.max_count.load(Ordering::Relaxed))),
     ]
 }
 

@@ -27,7 +27,7 @@ pub const PROCEDURES: &[SessionNative] = &[
     SessionNative { signature: "engine.demand(action :: STRING)", ..SessionNative::internal(demand) },
     SessionNative {
         signature: "engine.noteChange(json :: STRING, isPermanent :: BOOLEAN)",
-        ..SessionNative::internal(note_change)
+        ..SessionNative::internal(record_change)
     },
     SessionNative {
         signature: "engine.hasManager() :: (value :: BOOLEAN)",
@@ -75,12 +75,12 @@ fn system_nodes(
 }
 
 /// Records a change to be audited when the transaction commits.
-fn note_change(arguments: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+fn record_change(arguments: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
     let [Value::String(json), Value::Boolean(is_permanent)] = arguments else {
         return Err(ExecError::internal("a change has no description"));
     };
     let fields = serde_json::from_str(json).map_err(|error| ExecError::internal(error.to_string()))?;
-    session.transaction.note_change(fields, *is_permanent);
+    session.transaction.record_change(fields, *is_permanent);
     rows(Vec::new())
 }
 
@@ -95,7 +95,7 @@ fn demand(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn Pr
 /// Returns whether an active user may create users and give them roles, with the changes of the transaction.
 fn has_manager(_: &[Value], _: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
     let catalog = SystemCatalog::of(context.graph());
-    rows(vec![vec![catalog.allows_anybody(&[Action::CreateUser, Action::AssignRole]).into()]])
+    rows(vec![vec![catalog.allows_any_user(&[Action::CreateUser, Action::AssignRole]).into()]])
 }
 
 /// Returns no row if authentication is disabled.
@@ -143,9 +143,9 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
     let reports =
         node_context.replicas().map(|all| node_context.block_on(all.ask_for_reports())).transpose()?;
     let (system, catalog, mut found) = (node_context.system(), node_context.catalog(), Vec::new());
-    let others = catalog
-        .standard_databases()
-        .map(|one| (&one.wanted.name, &one.uuid, one.group, located(node_context, one, reports.as_deref())));
+    let others = catalog.standard_databases().map(|record| {
+        (&record.wanted.name, &record.uuid, record.group, located(node_context, record, reports.as_deref()))
+    });
     for (name, uuid, group, status) in
         others.chain([(&system.name, &system.uuid, system.group, system.raft.status())])
     {
@@ -161,7 +161,7 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
                 Some(_) => "unknown",
                 None => "in memory",
             };
-            let problem = if let Some(ReplicaStatus::Quarantined(why)) = state { why } else { "" };
+            let problem = if let Some(ReplicaStatus::Quarantined(reason)) = state { reason } else { "" };
             found.push(
                 [
                     member_row(member, &status),

@@ -33,7 +33,7 @@ impl SessionFactory {
 
     /// Creates an unauthenticated session for a network client.
     pub fn connect(&self, info: ConnectionInfo, connection: Arc<ClientConnection>) -> ClientSession {
-        self.session(Arc::new(info), Principal::Nobody, Some(connection))
+        self.session(Arc::new(info), Principal::Unauthenticated, Some(connection))
     }
 
     fn session(

@@ -26,20 +26,20 @@ use samyama_graph::{Map, Value, View};
 use samyama_raft::{Leadership, LogIndex, MemberId};
 use samyama_replica::engine::{Program, Statement, WriteResult};
 use samyama_replica::submit::{AttemptError, Completion, interpret};
-use samyama_replica::writer::{Answer, JobKind};
+use samyama_replica::writer::{JobKind, JobResponse};
 use tokio::sync::{mpsc, oneshot};
 
 use super::ClientSession;
 use super::forwarded::Forwarded;
-use super::leader::WritePlace;
+use super::leader::WriteTarget;
 use super::statement::{Pending, ResultState, Running};
 use super::stream::{Next, Stream};
 use crate::admit::Admitted;
 use crate::admit::client::ClientContext;
 use crate::admit::options::from_now;
-use crate::failures::{self, of_execution, of_read};
+use crate::failures::{self, from_exec_error, from_read_error};
 use crate::forward::ForwardConnection;
-use crate::limits::BATCH_RETRY_PAUSES;
+use crate::limits::BATCH_RETRY_BACKOFF;
 use crate::node::sessions::transaction_id;
 use crate::shares::memory::Charge;
 
@@ -61,7 +61,7 @@ struct BatchesResult {
     /// Cancels the running part of the query.
     cancel: CancelFlag,
     /// Whether a batch has changed anything, so that the query must not run again.
-    has_begun: bool,
+    has_started: bool,
     began_ns: i128,
 }
 
@@ -137,12 +137,12 @@ impl ClientSession {
             index: published.index,
             leader: published.leader,
             cancel: CancelFlag::default(),
-            has_begun: false,
+            has_started: false,
             began_ns: now_ns(),
         };
         let running = self.run_parts(pending, published.view.clone(), &mut done).await;
         running.map_err(|attempt_error| match attempt_error {
-            _ if !done.has_begun => attempt_error,
+            _ if !done.has_started => attempt_error,
             error => after_committed_batches(error.into_failure()).into(),
         })
     }
@@ -190,7 +190,8 @@ impl ClientSession {
         done: &mut BatchesResult,
     ) -> Result<(), AttemptError<Failure>> {
         let timeout = pending.admitted.settings.client_timeout;
-        let size = batched.rows(&self.parameters(pending)).map_err(|error| of_execution(&error, timeout))?;
+        let size =
+            batched.rows(&self.parameters(pending)).map_err(|error| from_exec_error(&error, timeout))?;
         // The outer part runs until the last batch, so it has no deadline. Instead, the transaction timeout
         // applies to each wait for its rows.
         let outer = Statement { deadline: None, ..outer };
@@ -201,12 +202,18 @@ impl ClientSession {
             view,
         );
         let mut outer =
-            self.client.interrupt.guard(opening).await?.map_err(|error| of_execution(&error, timeout))?;
+            self.client.interrupt.guard(opening).await?.map_err(|error| from_exec_error(&error, timeout))?;
         let (mut waiting, mut is_broken, mut is_over) = (BatchRows::new(), false, false);
         let (mut waiting_bytes, mut charge) = (0, None);
         while !is_over {
             let next = super::until(from_now(pending.admitted.settings.timeout), outer.next());
-            match self.client.interrupt.guard(next).await?.map_err(|error| of_execution(&error, timeout))? {
+            match self
+                .client
+                .interrupt
+                .guard(next)
+                .await?
+                .map_err(|error| from_exec_error(&error, timeout))?
+            {
                 Next::Rows(batch, _room) => {
                     let known = waiting.len();
                     waiting.extend(batch.to_rows());
@@ -285,8 +292,8 @@ impl ClientSession {
             return Ok(self.keep_failed(pending, batched, rows, None, done)?);
         }
         let retry_time =
-            batched.retry_time(&self.parameters(pending)).map_err(|error| of_execution(&error, false))?;
-        let (began, mut pause) = (Instant::now(), *BATCH_RETRY_PAUSES.start());
+            batched.retry_time(&self.parameters(pending)).map_err(|error| from_exec_error(&error, false))?;
+        let (began, mut pause) = (Instant::now(), *BATCH_RETRY_BACKOFF.start());
         let outcome = loop {
             let statement = self.part(pending, Arc::clone(inner), Some(rows.clone()), &done.cancel);
             let outcome = self.commit_batch(pending, Arc::new(statement), done).await?;
@@ -295,7 +302,7 @@ impl ClientSession {
                 break outcome;
             }
             self.client.interrupt.guard(Box::pin(tokio::time::sleep(pause))).await?;
-            pause = (2 * pause).min(*BATCH_RETRY_PAUSES.end());
+            pause = (2 * pause).min(*BATCH_RETRY_BACKOFF.end());
         };
         match (outcome, batched.on_error) {
             (BatchOutcome::Committed(result, index, _), _) => {
@@ -308,7 +315,7 @@ impl ClientSession {
             }
             (BatchOutcome::Failed(failure), OnError::Fail) => return Err(failure.into()),
             (BatchOutcome::Failed(failure), on_error) => {
-                self.client.note_refusal(&failure);
+                self.client.record_rejection(&failure);
                 *is_broken = on_error == OnError::Break;
                 self.keep_failed(pending, batched, rows, Some(&failure.message), done)?;
             }
@@ -324,12 +331,12 @@ impl ClientSession {
         done: &mut BatchesResult,
     ) -> Result<BatchOutcome, AttemptError<Failure>> {
         // ON ERROR CONTINUE must stop if the user loses privileges.
-        statement.security.check_current().map_err(|error| of_execution(&error, false))?;
+        statement.security.check_current().map_err(|error| from_exec_error(&error, false))?;
         self.client.wait_for_turn(&pending.admitted.settings.database).await?;
         let reply = pending.admitted.settings.database.writer.run(JobKind::Write { statement }).await;
         let outcome = match interpret(reply) {
-            Ok(Completion::Executed(answer)) => {
-                self.outcome(pending, *answer).await?.ok_or(AttemptError::NotDone)?
+            Ok(Completion::Executed(response)) => {
+                self.outcome(pending, *response).await?.ok_or(AttemptError::NotDone)?
             }
             Ok(Completion::Duplicate(_)) => {
                 return Err(failures::invalid("A batch has no key; this is a bug.").into());
@@ -341,7 +348,7 @@ impl ClientSession {
             Err(error) => return Err(error.into_failure().into()),
         };
         if let BatchOutcome::Committed(result, index, leader) = &outcome {
-            done.has_begun |= result.counters != Counters::default();
+            done.has_started |= result.counters != Counters::default();
             done.counters += result.counters;
             done.index = done.index.max(*index);
             done.leader = Some(*leader);
@@ -360,7 +367,7 @@ impl ClientSession {
     ) -> Result<(), AttemptError<Failure>> {
         let (settings, ClientContext { node_context, interrupt, .. }) =
             (&pending.admitted.settings, &self.client);
-        let failed = |error| of_execution(&error, settings.client_timeout);
+        let failed = |error| from_exec_error(&error, settings.client_timeout);
         let (sender, mut requests) = mpsc::unbounded_channel();
         let mut resources = Resources::clone(&settings.database.resources);
         resources.transactions = Some(Arc::new(CommitRequests(sender)));
@@ -389,7 +396,7 @@ impl ClientSession {
                             counters: result.counters,
                         },
                         BatchOutcome::Failed(failure) => {
-                            self.client.note_refusal(&failure);
+                            self.client.record_rejection(&failure);
                             InnerOutcome::RolledBack(failure.message)
                         }
                     };
@@ -406,17 +413,21 @@ impl ClientSession {
 
     /// Returns a batch's outcome, or None if it changed nothing and this node may have been deposed when it
     /// ran.
-    async fn outcome(&self, pending: &Pending, answer: Answer) -> Result<Option<BatchOutcome>, Failure> {
-        let confirming = pending.admitted.settings.database.confirm(&answer);
+    async fn outcome(
+        &self,
+        pending: &Pending,
+        response: JobResponse,
+    ) -> Result<Option<BatchOutcome>, Failure> {
+        let confirming = pending.admitted.settings.database.confirm(&response);
         // An interrupt must not hide a batch that has committed.
         let confirmed =
-            if answer.proven { confirming.await } else { self.client.interrupt.guard(confirming).await? };
-        let Some(index) = confirmed.map_err(|error| of_read(&error))? else { return Ok(None) };
-        let Answer { outcome, leader, .. } = answer;
+            if response.proven { confirming.await } else { self.client.interrupt.guard(confirming).await? };
+        let Some(index) = confirmed.map_err(|error| from_read_error(&error))? else { return Ok(None) };
+        let JobResponse { outcome, leader, .. } = response;
         Ok(Some(match outcome {
             Ok(result) => BatchOutcome::Committed(Box::new(result), index, leader),
             Err(error) => {
-                BatchOutcome::Failed(of_execution(&error, pending.admitted.settings.client_timeout))
+                BatchOutcome::Failed(from_exec_error(&error, pending.admitted.settings.client_timeout))
             }
         }))
     }
@@ -428,11 +439,11 @@ impl ClientSession {
         pending: &Pending,
         batched: &Batched,
         rows: BatchRows,
-        why: Option<&str>,
+        reason: Option<&str>,
         done: &mut BatchesResult,
     ) -> Result<(), Failure> {
         let width = batched.inner.as_ref().map_or(0, |inner| inner.columns().len());
-        let status = batched.status.then(|| status(why.is_some(), false, None, why));
+        let status = batched.status.then(|| status(reason.is_some(), false, None, reason));
         let padded = |row: &Vec<Value>| {
             let columns = row.iter().cloned().chain(std::iter::repeat(Value::Null)).take(width);
             columns.chain(status.clone()).collect()
@@ -448,11 +459,11 @@ impl ClientSession {
         done.bytes += rows.iter().flatten().map(value_bytes).sum::<usize>();
         let max = self.client.node_context.settings.query_memory_bytes_max;
         if done.bytes > max {
-            let what = format!(
+            let message = format!(
                 "The result of CALL {{ }} IN TRANSACTIONS needs more than limits.query_memory_bytes_max \
                  ({max} bytes). Committed batches are not rolled back. Return less data."
             );
-            return Err(of_execution(&ExecError::memory_limit(what), false));
+            return Err(from_exec_error(&ExecError::memory_limit(message), false));
         }
         done.charge = None;
         done.charge = Some(pending.admitted.settings.database.charge(done.bytes)?);
@@ -473,7 +484,7 @@ impl ClientSession {
             published.view.clone(),
         );
         let rows = self.client.interrupt.guard(rows).await?;
-        let rows = rows.map_err(|error| of_execution(&error, pending.admitted.settings.client_timeout))?;
+        let rows = rows.map_err(|error| from_exec_error(&error, pending.admitted.settings.client_timeout))?;
         Ok(Running { leader: done.leader, ..pending.done(rows, done.counters, done.index) })
     }
 
@@ -483,21 +494,21 @@ impl ClientSession {
             return Err(failures::key_on_batches());
         }
         loop {
-            let asked = pending.admitted.settings.database.raft.leader_now();
+            let attempted_leader = pending.admitted.settings.database.raft.current_leader();
             let attempt_error = match self.route_write(&mut pending.admitted).await {
-                Ok(WritePlace::There(node)) => match self.forward_batches(node, &pending).await {
+                Ok(WriteTarget::Remote(node)) => match self.forward_batches(node, &pending).await {
                     Ok(forward) => {
                         return Ok(ResultState::Forwarded(Box::new(Forwarded::new(forward, pending))));
                     }
                     Err(attempt_error) => attempt_error,
                 },
-                Ok(WritePlace::Here) => match self.run_batches(&pending).await {
+                Ok(WriteTarget::Local) => match self.run_batches(&pending).await {
                     Ok(running) => return Ok(ResultState::Running(Box::new(running))),
                     Err(attempt_error) => attempt_error,
                 },
                 Err(attempt_error) => attempt_error,
             };
-            self.again(&mut pending, asked, attempt_error).await?;
+            self.prepare_retry(&mut pending, attempted_leader, attempt_error).await?;
         }
     }
 
@@ -537,12 +548,12 @@ fn added_bytes(rows: &[Vec<Value>], first: usize) -> usize {
         (Value::String(own), Some(Value::String(other))) if Arc::ptr_eq(own, other) => size_of::<Value>(),
         _ => value_bytes(value),
     };
-    let of_row = |at: usize| {
+    let row_bytes = |at: usize| {
         let pairs = rows[at]
             .iter()
             .enumerate()
             .map(|(column, value)| (value, rows[..at].last().and_then(|row| row.get(column))));
         (3 + rows[at].len()) * size_of::<Value>() + pairs.map(bytes).sum::<usize>()
     };
-    (first..rows.len()).map(of_row).sum()
+    (first..rows.len()).map(row_bytes).sum()
 }

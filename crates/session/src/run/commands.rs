@@ -11,7 +11,7 @@ use tokio::sync::OwnedMutexGuard;
 use super::ClientSession;
 use super::statement::ResultState;
 use crate::admit::Admitted;
-use crate::failures::of_execution;
+use crate::failures::from_exec_error;
 use crate::node::databases::waiting::Awaited;
 
 /// After this time a command runs without the command lock, whose holder may be waiting for an open transaction.
@@ -34,7 +34,8 @@ impl ClientSession {
             );
             lock = self.client.interrupt.guard(locking).await?.ok();
         }
-        let awaited = self.client.awaited_database(admitted).map_err(|error| of_execution(&error, false))?;
+        let awaited =
+            self.client.awaited_database(admitted).map_err(|error| from_exec_error(&error, false))?;
         Ok(Box::new(StartedCommand { awaited, lock }))
     }
 

@@ -58,7 +58,7 @@ impl ContainedSession {
         self.unwound(done, may_commit).inspect_err(|failure| {
             let client = &self.0.client;
             if client.registration.connection().is_some() && !client.identity.is_forwarded() {
-                client.note_refusal(failure);
+                client.record_rejection(failure);
             }
         })
     }

@@ -8,19 +8,19 @@ use samyama_replica::submit::AttemptError;
 use super::statement::{Pending, ResultState};
 use super::{ClientSession, PullAttempt};
 use crate::failures::{self};
-use crate::forward::{ForwardConnection, ForwardError, Seen};
+use crate::forward::{ForwardConnection, ForwardError, RecordDigest};
 
 /// A forwarded statement, retained so that it can be retried on the next leader.
 pub(super) struct Forwarded {
     forward: ForwardConnection,
     pending: Pending,
     /// The rows received on this connection.
-    came: Seen,
+    received: RecordDigest,
 }
 
 impl Forwarded {
     pub fn new(forward: ForwardConnection, pending: Pending) -> Self {
-        Self { forward, pending, came: Seen::default() }
+        Self { forward, pending, received: RecordDigest::default() }
     }
 
     /// Returns the number of rows that the client has received.
@@ -44,27 +44,27 @@ impl ClientSession {
         discard: bool,
         records: &mut R,
     ) -> Result<PullAttempt, Failure> {
-        let Forwarded { forward, pending, came } = &mut *forwarded;
+        let Forwarded { forward, pending, received } = &mut *forwarded;
         let sent_at = Instant::now();
-        let pulling = Box::pin(forward.pull(0, n, discard, records, came, pending.seen));
+        let pulling = Box::pin(forward.pull(0, n, discard, records, received, pending.seen));
         let Ok(outcome) = self.client.interrupt.guard(pulling).await else {
             self.results.insert(qid, ResultState::Forwarded(forwarded));
             return Err(self.interrupted());
         };
-        if !pending.is_many() && came.count > pending.seen.count {
-            pending.seen = *came;
+        if !pending.is_batched() && received.count > pending.seen.count {
+            pending.seen = *received;
         }
         self.is_committed = match &outcome {
             // Only the leader knows whether a batch has changed anything, and its failure says so.
-            Err(ForwardError::Answered(failure)) if pending.is_many() && !failure.is_terminated() => false,
+            Err(ForwardError::Remote(failure)) if pending.is_batched() && !failure.is_terminated() => false,
             // The leader sends nothing before the commit.
-            outcome => self.is_committed || outcome.is_ok() || came.count > 0,
+            outcome => self.is_committed || outcome.is_ok() || received.count > 0,
         };
         let error = match outcome {
             Ok(reply) => {
-                pending.submission.answered();
+                pending.submission.record_response();
                 self.results.insert(qid, ResultState::Forwarded(forwarded));
-                return Ok(PullAttempt::Answered(reply));
+                return Ok(PullAttempt::Remote(reply));
             }
             Err(error) => error,
         };
@@ -72,18 +72,18 @@ impl ClientSession {
         let mut pending = forwarded.pending;
         let attempt_error = match error {
             ForwardError::NoMemory(_) => AttemptError::Final(failures::rows_too_large()),
-            error if pending.is_many() => of_many(node, error),
+            error if pending.is_batched() => batched_attempt_error(node, error),
             ForwardError::Differs => AttemptError::Final(failures::rows_lost(pending.seen.count)),
             error => self.attempt_error(node, error),
         };
         if matches!(attempt_error, AttemptError::Failed(_)) && Box::pin(forwarded.forward.rollback()).await {
-            self.forwarder.give_back(forwarded.forward);
+            self.forwarder.release(forwarded.forward);
         }
         let is_lost = matches!(attempt_error, AttemptError::Unknown);
-        self.again(&mut pending, Some(node), attempt_error).await?;
+        self.prepare_retry(&mut pending, Some(node), attempt_error).await?;
         if is_lost && let Err(crash) = self.forwarder.check_retry(node, sent_at) {
             // This resolves the key. It returns only if the write was committed, and then the next attempt replays its result.
-            self.again(&mut pending, Some(node), AttemptError::Failed(crash)).await?;
+            self.prepare_retry(&mut pending, Some(node), AttemptError::Failed(crash)).await?;
         }
         self.results.insert(qid, ResultState::Pending(Box::new(pending)));
         Ok(PullAttempt::Retry)
@@ -91,10 +91,10 @@ impl ClientSession {
 }
 
 /// Interprets a remote failure of `CALL { } IN TRANSACTIONS`, some of whose batches may have committed.
-fn of_many(node: u64, error: ForwardError) -> AttemptError<Failure> {
+fn batched_attempt_error(node: u64, error: ForwardError) -> AttemptError<Failure> {
     match error {
-        ForwardError::Answered(failure) if failure.code == codes::NOT_A_LEADER => AttemptError::NotDone,
-        ForwardError::Lost(why) => AttemptError::Final(failures::unknown_batches(node, &why)),
+        ForwardError::Remote(failure) if failure.code == codes::NOT_A_LEADER => AttemptError::NotDone,
+        ForwardError::Lost(reason) => AttemptError::Final(failures::unknown_batches(node, &reason)),
         error => AttemptError::Final(error.into_failure(node)),
     }
 }

@@ -26,13 +26,13 @@ impl ClientSession {
                     None => pending().await,
                 }
             };
-            let why = tokio::select! {
+            let reason = tokio::select! {
                 () = self.client.interrupt.raised() => self.interrupted(),
                 () = time => timed_out(by_client),
             };
             // Save the reason first, because the next request may cancel this future while it waits for the
             // leader.
-            self.ended = Some(why);
+            self.ended = Some(reason);
             self.reset_all().await;
         }
         pending().await
@@ -75,10 +75,10 @@ impl ClientSession {
     /// Fails if the open work was terminated or has timed out. Every request that uses it calls this first.
     pub(super) fn check_open(&mut self) -> Result<(), Failure> {
         if self.open.is_some() || self.ended.as_ref().is_some_and(Failure::is_terminated) {
-            self.client.identity.check_logon()?;
+            self.client.identity.check_login()?;
         }
-        if let Some(why) = self.ended.take() {
-            return Err(why);
+        if let Some(reason) = self.ended.take() {
+            return Err(reason);
         }
         let Some(open) = &self.open else { return Ok(()) };
         if self.client.registration.is_terminated() {

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use samyama_api::{Failure, TransactionOptions, codes};
 use samyama_raft::MemberId;
 use samyama_replica::keys::ForwardKey;
-use samyama_replica::limits::FORWARD_RETRY_PAUSE;
+use samyama_replica::limits::FORWARD_RETRY_DELAY;
 use samyama_replica::state::ReplicaState;
-use samyama_replica::submit::key_allocator::{ForwardNote, KeyAllocator};
+use samyama_replica::submit::key_allocator::{ForwardMetadata, KeyAllocator};
 use samyama_replica::submit::{self, AttemptError, Leader, Resolution};
 
 use super::ClientSession;
@@ -19,9 +19,9 @@ use crate::forward::{ForwardConnection, ForwardError};
 use crate::limits::REPLAN_WAIT;
 
 /// The current destination for writes.
-pub(super) enum WritePlace {
-    Here,
-    There(MemberId),
+pub(super) enum WriteTarget {
+    Local,
+    Remote(MemberId),
 }
 
 /// Connects a session and one of its databases to the policy in `samyama_replica::submit`.
@@ -42,19 +42,19 @@ impl Leader for LeaderLocator<'_> {
     }
 
     fn leader(&self) -> Option<MemberId> {
-        self.database.raft.leader_now()
+        self.database.raft.current_leader()
     }
 
     async fn leader_change(&self) {
         let mut leader = self.database.raft.leader();
         // The result is ignored because the caller rechecks the leader.
-        drop(tokio::time::timeout(FORWARD_RETRY_PAUSE, leader.changed()).await);
+        drop(tokio::time::timeout(FORWARD_RETRY_DELAY, leader.changed()).await);
     }
 
     async fn resolve(&self, key: ForwardKey) -> Option<Resolution> {
-        match self.session.place_of_writes(self.database) {
-            Ok(WritePlace::Here) => submit::resolve_here(&self.database.writer, key).await,
-            Ok(WritePlace::There(node)) => self.session.resolve_at(node, self.database, key).await,
+        match self.session.write_target(self.database) {
+            Ok(WriteTarget::Local) => submit::resolve_locally(&self.database.writer, key).await,
+            Ok(WriteTarget::Remote(node)) => self.session.resolve_at(node, self.database, key).await,
             Err(_) => None,
         }
     }
@@ -65,8 +65,8 @@ impl ClientSession {
     pub(super) async fn route_write(
         &self,
         admitted: &mut Admitted,
-    ) -> Result<WritePlace, AttemptError<Failure>> {
-        if let there @ WritePlace::There(_) = self.place_of_writes(&admitted.settings.database)? {
+    ) -> Result<WriteTarget, AttemptError<Failure>> {
+        if let there @ WriteTarget::Remote(_) = self.write_target(&admitted.settings.database)? {
             return Ok(there);
         }
         let (replica, own) = (&admitted.settings.database.replica, self.client.node_context.settings.node);
@@ -79,20 +79,20 @@ impl ClientSession {
             drop(self.client.interrupt.guard(Box::pin(waiting)).await.map_err(AttemptError::Failed)?);
         }
         self.client.replan(admitted).await.map_err(AttemptError::Failed)?;
-        Ok(WritePlace::Here)
+        Ok(WriteTarget::Local)
     }
 
     /// Returns where writes to a database go now. Fails with `NotDone` if no leader is known.
-    pub(super) fn place_of_writes(&self, database: &Database) -> Result<WritePlace, AttemptError<Failure>> {
+    pub(super) fn write_target(&self, database: &Database) -> Result<WriteTarget, AttemptError<Failure>> {
         let own = self.client.node_context.settings.node;
-        match database.raft.leader_now() {
+        match database.raft.current_leader() {
             None => Err(AttemptError::NotDone),
-            Some(node) if node == own => Ok(WritePlace::Here),
+            Some(node) if node == own => Ok(WriteTarget::Local),
             // The forwarding member finds the leader itself, which prevents forwarding loops.
             Some(node) if self.client.info.forwarded_by.is_some() => {
                 Err(AttemptError::Final(failures::not_a_leader(own, node)))
             }
-            Some(node) => Ok(WritePlace::There(node)),
+            Some(node) => Ok(WriteTarget::Remote(node)),
         }
     }
 
@@ -123,17 +123,15 @@ impl ClientSession {
         key: ForwardKey,
     ) -> Option<Resolution> {
         let mut forward = self.open_forward(node, database).await.ok()?;
-        let note = ForwardNote { key, is_again: false, resolves: true };
+        let forwarding = ForwardMetadata { key, is_retry: false, resolves: true };
         forward.begin(&TransactionOptions::default()).ok()?;
-        match forward.commit(note).await {
+        match forward.commit(forwarding).await {
             Ok(index) => {
-                self.forwarder.give_back(forward);
+                self.forwarder.release(forward);
                 Some(Resolution::Applied(index))
             }
-            Err(ForwardError::Answered(failure)) if failure.code == codes::OUTDATED => {
-                Some(Resolution::Never)
-            }
-            Err(ForwardError::Answered(failure)) if failure.code == codes::KEY_OUTDATED => {
+            Err(ForwardError::Remote(failure)) if failure.code == codes::OUTDATED => Some(Resolution::Never),
+            Err(ForwardError::Remote(failure)) if failure.code == codes::KEY_OUTDATED => {
                 Some(Resolution::Unknown)
             }
             Err(_) => None,
@@ -143,27 +141,27 @@ impl ClientSession {
     /// Classifies the failure of a forwarded request.
     pub(super) fn attempt_error(&self, node: MemberId, error: ForwardError) -> AttemptError<Failure> {
         match error {
-            ForwardError::Answered(failure) if failure.reports_commit() => AttemptError::Final(failure),
-            ForwardError::Answered(failure) if failures::is_not_done(&failure) => AttemptError::NotDone,
-            ForwardError::Answered(failure) if failure.code == codes::KEY_OUTDATED => AttemptError::KeyStale,
-            ForwardError::Answered(failure) if failure.code != codes::COMMIT_FAILED => {
+            ForwardError::Remote(failure) if failure.reports_commit() => AttemptError::Final(failure),
+            ForwardError::Remote(failure) if failures::is_not_done(&failure) => AttemptError::NotDone,
+            ForwardError::Remote(failure) if failure.code == codes::KEY_OUTDATED => AttemptError::StaleKey,
+            ForwardError::Remote(failure) if failure.code != codes::COMMIT_FAILED => {
                 AttemptError::Failed(failure)
             }
-            ForwardError::Answered(_) | ForwardError::Lost(_) => {
-                self.forwarder.forget(node);
+            ForwardError::Remote(_) | ForwardError::Lost(_) => {
+                self.forwarder.evict_idle(node);
                 AttemptError::Unknown
             }
             ForwardError::Invalid(failure) | ForwardError::NoMemory(failure) => AttemptError::Failed(failure),
             ForwardError::CommittedElsewhere => AttemptError::Final(failures::unknown()),
-            ForwardError::Differs => AttemptError::Final(failures::another_answer()),
+            ForwardError::Differs => AttemptError::Final(failures::replay_mismatch()),
         }
     }
 
     /// Classifies a failure to connect to another member. Nothing was sent.
     pub(super) fn unopened(node: MemberId, error: ForwardError) -> AttemptError<Failure> {
         match error {
-            ForwardError::Lost(why) => {
-                tracing::debug!(node, %why, "a write could not be forwarded yet");
+            ForwardError::Lost(reason) => {
+                tracing::debug!(node, %reason, "a write could not be forwarded yet");
                 AttemptError::NotDone
             }
             error => AttemptError::Failed(error.into_failure(node)),

@@ -8,7 +8,7 @@
 //!    Nothing has run yet.
 //! 3. The first PULL or DISCARD starts the statement:
 //!    - An auto-commit read gets a view that is fresh enough, and runs on it (`read.rs`). Its metadata can ask for
-//!      another view (`past.rs`).
+//!      another view (`time_travel.rs`).
 //!    - An auto-commit write goes to the writer if this node leads, and is forwarded to the leader if not
 //!      (`write.rs`, `forwarded.rs`). Writes that have already arrived after it go to the writer together with
 //!      it (`pipeline.rs`).
@@ -46,7 +46,6 @@ mod contained;
 mod forwarded;
 mod idle;
 mod leader;
-mod past;
 mod pipeline;
 mod read;
 mod remote;
@@ -57,6 +56,7 @@ mod statement;
 mod stream;
 mod summary;
 mod summary_keys;
+mod time_travel;
 mod timeline;
 mod transaction;
 mod write;
@@ -112,7 +112,7 @@ pub struct ClientSession {
 
 /// The result of one attempt to send rows.
 enum PullAttempt {
-    Answered(PullReply),
+    Remote(PullReply),
     Retry,
 }
 
@@ -129,12 +129,12 @@ impl Session for ClientSession {
         if self.open.is_some() {
             return Err(failures::invalid("A transaction is already open on this connection."));
         }
-        self.client.note_impersonated(options.impersonated_user.as_deref());
-        self.client.check_in()?;
+        self.client.set_impersonated(options.impersonated_user.as_deref());
+        self.client.check_available()?;
         let may_write = !options.read_only;
         let mut checked = self.client.settings(options.clone(), may_write).await?;
-        if self.client.has_to_log_on(&checked.0) {
-            self.client.log_on_late().await?;
+        if self.client.needs_login(&checked.0) {
+            self.client.deferred_login().await?;
             // The user may have a different home database.
             checked = Box::pin(self.client.settings(options, may_write)).await?;
         }
@@ -163,7 +163,7 @@ impl Session for ClientSession {
         let started = Instant::now();
         self.is_committed = false;
         if let Some(options) = &options {
-            self.client.note_impersonated(options.impersonated_user.as_deref());
+            self.client.set_impersonated(options.impersonated_user.as_deref());
         }
         self.check_open()?;
         if self.results.len() >= RESULTS_OPEN_MAX {
@@ -182,7 +182,7 @@ impl Session for ClientSession {
             match self.client.admit(&query, &parameters, options.as_ref(), self.open_transaction()).await {
                 Ok(admitted) => break admitted,
                 Err(failure) if failure.code == codes::UNAUTHORIZED && self.client.unchecked.is_some() => {
-                    self.client.log_on_late().await?;
+                    self.client.deferred_login().await?;
                     if self.client.unchecked.is_some() {
                         return Err(failure);
                     }
@@ -214,7 +214,7 @@ impl Session for ClientSession {
             self.start(qid).await?;
             // If a leader was lost during this call, the client has received some of the `n` rows already.
             let left = n.map(|n| n.saturating_sub(self.sent(qid).saturating_sub(before)));
-            if let PullAttempt::Answered(reply) =
+            if let PullAttempt::Remote(reply) =
                 self.pull_once(qid, left, discard, records, &mut retry_until).await?
             {
                 if matches!(reply, PullReply::Done(_)) {
@@ -239,15 +239,16 @@ impl Session for ClientSession {
     }
 
     fn owes_outcome(&self) -> bool {
-        let has_begun = |result: &ResultState| match result {
+        let has_started = |result: &ResultState| match result {
             ResultState::Pending(pending) => pending.submitted.is_some(),
             ResultState::Running(running) => !running.read,
             ResultState::Forwarded(_) | ResultState::Remote { .. } => true,
         };
         // Work terminated between requests leaves a failure, which may indicate that it committed.
-        self.ended.as_ref().is_some_and(|why| !why.is_terminated())
+        self.ended.as_ref().is_some_and(|reason| !reason.is_terminated())
             || self.open.is_none()
-                && (self.pipeline.submitted() > 0 || self.results.iter().any(|(_, result)| has_begun(result)))
+                && (self.pipeline.submitted() > 0
+                    || self.results.iter().any(|(_, result)| has_started(result)))
     }
 
     fn delivery_failure(&self, cause: Failure) -> Failure {
@@ -258,14 +259,14 @@ impl Session for ClientSession {
     }
 
     async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {
-        let note = crate::admit::options::forward_note(&forward)?;
+        let forwarding = crate::admit::options::parse_forward_metadata(&forward)?;
         self.check_open()?;
         self.start_pending().await?;
         self.results.clear();
         let Some(mut open) = self.open.take() else {
             return Err(failures::invalid("There is no open transaction."));
         };
-        if self.client.has_to_log_on(&open.settings) {
+        if self.client.needs_login(&open.settings) {
             return Err(failures::rights_changed());
         }
         if let Mode::Composite(transaction) = &open.mode {
@@ -280,9 +281,9 @@ impl Session for ClientSession {
         }
         let settings = Arc::clone(&open.settings);
         // If another member has forwarded the transaction, that member announces its commands and waits.
-        let awaited = if note.is_none() { std::mem::take(&mut open.awaited) } else { Vec::new() };
-        let announces = note.is_none() && open.changes_system;
-        let index = Box::pin(self.commit_open(open, note)).await;
+        let awaited = if forwarding.is_none() { std::mem::take(&mut open.awaited) } else { Vec::new() };
+        let announces = forwarding.is_none() && open.changes_system;
+        let index = Box::pin(self.commit_open(open, forwarding)).await;
         self.client.audit_changes(&index);
         self.client.written_at = Instant::now();
         self.client.registration.end(true);
@@ -320,7 +321,7 @@ impl Session for ClientSession {
     fn logoff(&mut self) {
         self.drop_all();
         self.client.unchecked = None;
-        self.client.become_client(Principal::Nobody);
+        self.client.set_principal(Principal::Unauthenticated);
     }
 }
 
@@ -391,10 +392,10 @@ impl ClientSession {
         });
         let qid = self.next_qid;
         self.next_qid += 1;
-        let (fields, qid_told) =
+        let (fields, reported_qid) =
             (Arc::clone(&pending.admitted.prepared.fields), self.open.as_ref().map(|_| qid));
         self.results.insert(qid, ResultState::Pending(Box::new(pending)));
-        RunReply { fields, qid: qid_told, extra }
+        RunReply { fields, qid: reported_qid, extra }
     }
 
     /// Returns the number of rows of a result that the client has received from another member.
@@ -404,7 +405,7 @@ impl ClientSession {
             (Some(ResultState::Pending(pending)), _) => pending.seen.count,
             (
                 Some(ResultState::Remote { statement }),
-                Some(ExplicitTransaction { mode: Mode::Writing(Writing::There(remote)), .. }),
+                Some(ExplicitTransaction { mode: Mode::Writing(Writing::Remote(remote)), .. }),
             ) => remote.sent(*statement),
             (Some(ResultState::Running(running)), _) => running.rows.sent_before(),
             _ => 0,
@@ -438,12 +439,12 @@ impl ClientSession {
                 let emitting = until(deadline, running.rows.emit(n, discard, records));
                 let Ok(more) = interrupt.guard(emitting).await else { return Err(self.interrupted()) };
                 if more.map_err(|error| running.failure(&error))? {
-                    return Ok(PullAttempt::Answered(PullReply::HasMore));
+                    return Ok(PullAttempt::Remote(PullReply::HasMore));
                 }
                 if let Some(transaction) = running.composite.take() {
                     running.bookmark = interrupt.guard(Box::pin(transaction.commit())).await??;
                 }
-                Ok(PullAttempt::Answered(PullReply::Done(running.summary(auto_commit))))
+                Ok(PullAttempt::Remote(PullReply::Done(running.summary(auto_commit))))
             }
             Some(ResultState::Remote { statement }) => {
                 let statement = *statement;
@@ -509,11 +510,11 @@ impl ClientSession {
             Box::pin(self.finish_command(command, &mut state)).await?;
         }
         if let ResultState::Running(running) = &mut state {
-            let is_own_transaction = self.open.is_none() && !running.read;
+            let is_auto_commit = self.open.is_none() && !running.read;
             // The last clauses of a batched statement still run, and may fail although no batch has changed anything.
             self.is_committed =
-                is_own_transaction && (!running.prepared.plan.is_batched() || running.follows_batches());
-            running.charge_rows(is_own_transaction)?;
+                is_auto_commit && (!running.prepared.plan.is_batched() || running.follows_batches());
+            running.charge_rows(is_auto_commit)?;
         }
         self.results.insert(qid, state);
         Ok(())
@@ -531,7 +532,7 @@ impl ClientSession {
             self.client.written_at = Instant::now();
         }
         if let Some(ResultState::Forwarded(forwarded)) = finished {
-            self.forwarder.give_back(forwarded.into_forward());
+            self.forwarder.release(forwarded.into_forward());
         }
         if self.open.is_none() {
             self.client.registration.end(false);

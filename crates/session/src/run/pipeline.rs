@@ -5,7 +5,7 @@
 //! and they can share an entry.
 //!
 //! They take effect in order, each only if its predecessor did. If a write fails, the writer rejects its
-//! successors ([`Refusal::Behind`]). Once the failure is reported, Bolt ignores their requests, so they never
+//! successors ([`Rejection::Skipped`]). Once the failure is reported, Bolt ignores their requests, so they never
 //! run. The writer also rejects them if their predecessor is slow or fills the entry, in which case the
 //! session resubmits them together when the first becomes current.
 
@@ -17,7 +17,7 @@ use samyama_api::{Failure, PipelinedStatement, TransactionOptions};
 use samyama_base::clock::now_ns;
 use samyama_graph::Map;
 use samyama_replica::limits::WRITE_ROWS_BYTES_FREE;
-use samyama_replica::writer::{Refusal, Reply};
+use samyama_replica::writer::{Rejection, Reply};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
@@ -74,17 +74,17 @@ impl Pipeline {
 
     /// Dequeues the statement for the current RUN. Returns it if it was already submitted.
     pub fn take(&mut self, query: &Arc<str>, parameters: &Arc<Map>) -> Option<Submitted> {
-        let is_it =
+        let is_target =
             |known: (&Arc<str>, &Arc<Map>)| Arc::ptr_eq(known.0, query) && Arc::ptr_eq(known.1, parameters);
         if let Some(next) = self.submitted.front() {
             assert!(
-                is_it((&next.admitted.query, &next.admitted.parameters)),
+                is_target((&next.admitted.query, &next.admitted.parameters)),
                 "statements come in the order in which they were announced"
             );
             self.charge.take_if(|_| self.submitted.len() == 1);
             return self.submitted.pop_front();
         }
-        if self.announced.front().is_some_and(|next| is_it((&next.query, &next.parameters))) {
+        if self.announced.front().is_some_and(|next| is_target((&next.query, &next.parameters))) {
             self.announced.pop_front();
         }
         None
@@ -98,8 +98,10 @@ impl ClientSession {
         let mut followers = Vec::new();
         // On a retry, the successors were submitted before and some may have committed. They can only be
         // resubmitted if the writer explicitly rejected each one.
-        if self.pipeline.submitted.iter_mut().all(|submitted| is_refused_as_behind(&mut submitted.reply)) {
-            followers.extend(self.pipeline.submitted.drain(..).map(|one| (one.admitted, one.options)));
+        if self.pipeline.submitted.iter_mut().all(|submitted| was_skipped(&mut submitted.reply)) {
+            followers.extend(
+                self.pipeline.submitted.drain(..).map(|submitted| (submitted.admitted, submitted.options)),
+            );
         }
         if self.pipeline.submitted.is_empty() && !self.pipeline.announced.is_empty() {
             self.pipeline.charge = None;
@@ -111,15 +113,16 @@ impl ClientSession {
         while self.pipeline.submitted.is_empty()
             && self.pipeline.charge.is_some()
             && let Some(next) = self.pipeline.announced.front()
-            && let Some(admitted) = self.admit_behind(&pending.admitted, next)
+            && let Some(admitted) = self.admit_pipelined(&pending.admitted, next)
         {
             self.pipeline.announced.pop_front();
             followers.push(admitted);
         }
         let (cancel, now) = (self.new_cancel_flag(), now_ns());
         let first = self.statement_with(pending, cancel.clone(), now);
-        let behind = followers.iter().map(|(admitted, _)| self.statement_of(admitted, cancel.clone(), now));
-        let statements = std::iter::once(first).chain(behind).map(Arc::new).collect();
+        let successors =
+            followers.iter().map(|(admitted, _)| self.statement_of(admitted, cancel.clone(), now));
+        let statements = std::iter::once(first).chain(successors).map(Arc::new).collect();
         let mut replies = database.writer.run_in_order(statements);
         let own = replies.pop_front();
         for ((admitted, options), reply) in followers.into_iter().zip(replies) {
@@ -127,15 +130,15 @@ impl ClientSession {
         }
         self.pipeline.charge.take_if(|_| self.pipeline.submitted.is_empty());
         match own {
-            Some(own) => own.await.unwrap_or(Reply::Refused(Refusal::Unknown)),
-            None => Reply::Refused(Refusal::Unknown),
+            Some(own) => own.await.unwrap_or(Reply::Rejected(Rejection::Unknown)),
+            None => Reply::Rejected(Rejection::Unknown),
         }
     }
 
     /// Admits a statement early if it can be submitted with `first`: both must write to the same database,
     /// and admission must not block. Any other statement is admitted, and its errors reported, when it
     /// becomes current.
-    fn admit_behind(
+    fn admit_pipelined(
         &self,
         first: &Admitted,
         next: &PipelinedStatement,
@@ -152,19 +155,19 @@ impl ClientSession {
     }
 }
 
-/// Returns whether the reply has arrived and is [`Refusal::Behind`]. The reply can still be awaited
+/// Returns whether the reply has arrived and is [`Rejection::Skipped`]. The reply can still be awaited
 /// afterwards.
-fn is_refused_as_behind(receiver: &mut oneshot::Receiver<Reply>) -> bool {
+fn was_skipped(receiver: &mut oneshot::Receiver<Reply>) -> bool {
     let reply = match receiver.try_recv() {
         Ok(reply) => reply,
         Err(TryRecvError::Empty) => return false,
-        Err(TryRecvError::Closed) => Reply::Refused(Refusal::Unknown),
+        Err(TryRecvError::Closed) => Reply::Rejected(Rejection::Unknown),
     };
-    let is_behind = matches!(reply, Reply::Refused(Refusal::Behind));
-    let (sender, again) = oneshot::channel();
+    let is_pipelined = matches!(reply, Reply::Rejected(Rejection::Skipped));
+    let (sender, retrying) = oneshot::channel();
     drop(sender.send(reply));
-    *receiver = again;
-    is_behind
+    *receiver = retrying;
+    is_pipelined
 }
 
 #[cfg(test)]
@@ -172,16 +175,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_write_that_certainly_has_not_run_is_handed_in_again_and_its_reply_is_kept() {
+    fn only_skipped_writes_are_resubmitted_and_replies_are_preserved() {
         for (sent, expected) in
-            [(Some(Refusal::Behind), true), (Some(Refusal::Unknown), false), (None, false)]
+            [(Some(Rejection::Skipped), true), (Some(Rejection::Unknown), false), (None, false)]
         {
             let (sender, mut receiver) = oneshot::channel();
-            assert!(!is_refused_as_behind(&mut receiver), "the writer may still commit it");
-            drop(sent.clone().map(|refusal| sender.send(Reply::Refused(refusal))));
-            assert_eq!(is_refused_as_behind(&mut receiver), expected);
-            let kept = sent.unwrap_or(Refusal::Unknown);
-            assert!(matches!(receiver.try_recv(), Ok(Reply::Refused(refusal)) if refusal == kept));
+            assert!(!was_skipped(&mut receiver), "the writer may still commit it");
+            drop(sent.clone().map(|rejection| sender.send(Reply::Rejected(rejection))));
+            assert_eq!(was_skipped(&mut receiver), expected);
+            let kept = sent.unwrap_or(Rejection::Unknown);
+            assert!(matches!(receiver.try_recv(), Ok(Reply::Rejected(rejection)) if rejection == kept));
         }
     }
 }

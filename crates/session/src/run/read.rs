@@ -19,7 +19,7 @@ use crate::admit::Admitted;
 use crate::admit::databases::closed;
 use crate::admit::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
-use crate::failures::{of_execution, of_read};
+use crate::failures::{from_exec_error, from_read_error};
 
 impl ClientSession {
     /// Returns the view that a transaction reads, and its read position.
@@ -30,7 +30,7 @@ impl ClientSession {
         since: Instant,
     ) -> Result<(Arc<Published>, ReadPosition), Failure> {
         match &settings.history {
-            None => self.present_view(settings, settings.known_read_index(since)).await,
+            None => self.current_view(settings, settings.known_read_index(since)).await,
             Some(request) => {
                 self.client.interrupt.guard(Box::pin(self.requested_view(settings, request))).await?
             }
@@ -38,7 +38,7 @@ impl ClientSession {
     }
 
     /// Waits until this node has applied the log up to a read index, and returns its view. Without a `known` one, it asks the leader.
-    pub(super) async fn present_view(
+    pub(super) async fn current_view(
         &self,
         settings: &TransactionSettings,
         known: Option<(LogIndex, Option<Duration>)>,
@@ -46,13 +46,13 @@ impl ClientSession {
         let (database, timeout) = (&settings.database, self.client.node_context.settings.read_timeout);
         let begun = Instant::now();
         let is_confirmed = known.is_none();
-        let (asked, age) = match known {
+        let (requested, age) = match known {
             Some(known) => known,
             None => {
-                let asking = Box::pin(database.read_index());
-                let point = self.client.interrupt.guard(asking).await?.map_err(|error| {
+                let request = Box::pin(database.read_index());
+                let point = self.client.interrupt.guard(request).await?.map_err(|error| {
                     if self.client.node_context.is_open(database) {
-                        of_read(&error)
+                        from_read_error(&error)
                     } else {
                         closed(&database.name)
                     }
@@ -68,17 +68,17 @@ impl ClientSession {
             if published.is_closed { Err(closed(&database.name)) } else { Ok((published, position)) }
         };
         let published = database.published();
-        let asked = published.needed_for(asked);
-        if published.index >= asked {
+        let requested = published.needed_for(requested);
+        if published.index >= requested {
             return with_position(published);
         }
         // A read that waits must not keep the old graph in memory.
         drop(published);
-        if !self.client.interrupt.guard(Box::pin(database.wait_for_bookmark(asked, timeout))).await? {
+        if !self.client.interrupt.guard(Box::pin(database.wait_for_bookmark(requested, timeout))).await? {
             return Err(Failure::new(
                 codes::BOOKMARK_TIMEOUT,
                 gql::BOOKMARK_TIMEOUT,
-                format!("This node has not applied log index {asked} within {timeout:?}."),
+                format!("This node has not applied log index {requested} within {timeout:?}."),
             ));
         }
         with_position(database.published())
@@ -91,13 +91,13 @@ impl ClientSession {
         let timeout = pending.admitted.settings.client_timeout;
         let since = self.read_since(&pending);
         let is_long = loop {
-            match self.read_at_once(&mut statement, &pending.admitted, since) {
+            match self.try_read_published(&mut statement, &pending.admitted, since) {
                 Some(Ok((Some(rows), position))) => return Ok(pending.running(rows, position)),
                 Some(Ok((None, _))) => match statement.waits.sleep_left() {
                     Some(time) => self.sleep(&statement, time).await?,
                     None => break true,
                 },
-                Some(Err(error)) => return Err(of_execution(&error, timeout)),
+                Some(Err(error)) => return Err(from_exec_error(&error, timeout)),
                 None => break false,
             }
         };
@@ -107,7 +107,7 @@ impl ClientSession {
             (statement.program, statement.parameters) =
                 (Program::Cached(Arc::<Prepared>::clone(prepared)), prepared.bind(parameters));
         }
-        statement.security = self.client.security_now(&pending.admitted)?;
+        statement.security = self.client.current_security(&pending.admitted)?;
         if pending.admitted.settings.history.is_some() {
             // Building the view may have replaced this statement's cancel flag.
             statement.cancel = self.new_cancel_flag();
@@ -123,7 +123,7 @@ impl ClientSession {
                 .guard(Box::pin(result::read(node_context, database, statement, view)))
                 .await?
         };
-        Ok(pending.running(rows.map_err(|error| of_execution(&error, timeout))?, position))
+        Ok(pending.running(rows.map_err(|error| from_exec_error(&error, timeout))?, position))
     }
 
     /// Returns the earliest request time of a read index that can serve this read: after the read arrived and
@@ -149,25 +149,25 @@ impl ClientSession {
     /// rows if the read is too slow to run inline.
     ///
     /// Does not clone the view's `Arc`, which avoids contention on the reference count.
-    fn read_at_once(
+    fn try_read_published(
         &self,
         statement: &mut Statement,
         admitted: &Admitted,
         since: Instant,
     ) -> Option<Result<(Option<Rows>, ReadPosition), ExecError>> {
         let database = &admitted.settings.database;
-        let (asked, staleness) =
+        let (requested, staleness) =
             admitted.settings.known_read_index(since).filter(|_| admitted.settings.history.is_none())?;
         database.replica.with_published(|published| {
             let has_new_schema = published.view.schema_fingerprint() != admitted.schema_fingerprint;
-            if published.index < published.needed_for(asked) || published.is_closed || has_new_schema {
+            if published.index < published.needed_for(requested) || published.is_closed || has_new_schema {
                 return None;
             }
             if statement.security.user.is_some() {
                 // If authorization fails, the caller's slow path reports it.
-                statement.security = self.client.security_now(admitted).ok()?;
+                statement.security = self.client.current_security(admitted).ok()?;
             }
-            let rows = result::read_here(database, statement, &published.view);
+            let rows = result::read_inline(database, statement, &published.view);
             Some(rows.map(|rows| (rows, ReadPosition { staleness, ..published.position() })))
         })
     }

@@ -17,7 +17,7 @@ use samyama_raft::MemberId;
 use samyama_replica::submit::{self, AttemptError, Completion, interpret};
 use samyama_replica::writer::{HeldTransaction, JobKind};
 
-use super::leader::WritePlace;
+use super::leader::WriteTarget;
 use super::statement::{Pending, ResultState, Running};
 use super::summary::stats;
 use super::summary_keys::WORDS;
@@ -25,7 +25,7 @@ use super::transaction::{ExplicitTransaction, Mode, OpenTransaction, Writing, lo
 use super::{ClientSession, PullAttempt};
 use crate::admit::Admitted;
 use crate::failures;
-use crate::forward::{ForwardConnection, ForwardError, Seen};
+use crate::forward::{ForwardConnection, ForwardError, RecordDigest};
 use crate::limits::{TRANSCRIPT_BYTES_MAX, TRANSCRIPT_STATEMENTS_MAX};
 
 /// A transaction that is open on another member.
@@ -39,7 +39,7 @@ pub(super) struct RemoteTransaction {
 pub(super) struct Transcript {
     /// The statements in order, numbered as on the connection. Once the transaction is too long to replay,
     /// only those with open results are kept.
-    statements: BTreeMap<usize, ToldStatement>,
+    statements: BTreeMap<usize, RecordedStatement>,
     count: usize,
     /// The total size of the queries and parameters.
     bytes: usize,
@@ -48,11 +48,11 @@ pub(super) struct Transcript {
 }
 
 /// A statement and the part of its result sent to the client.
-struct ToldStatement {
+struct RecordedStatement {
     admitted: Admitted,
     started: Instant,
     /// The rows that the client has received.
-    seen: Seen,
+    seen: RecordDigest,
     /// Set once the client has received the end of the result.
     end: Option<ResultEnd>,
     /// The summary for the client's next PULL, if the replay ended right after the rows already sent.
@@ -70,8 +70,8 @@ struct ResultEnd {
 
 /// The location of a replayed transaction.
 pub(super) enum Moved {
-    Here(HeldTransaction),
-    There(Box<ForwardConnection>),
+    Local(HeldTransaction),
+    Remote(Box<ForwardConnection>),
 }
 
 /// Ignores records. The connection compares them before it passes them on.
@@ -99,16 +99,16 @@ impl RemoteTransaction {
         let parameters = admitted.parameters.iter().map(|(_, value)| value_bytes(value));
         self.transcript.bytes += admitted.query.len() + parameters.sum::<usize>();
         if self.transcript.is_too_long() {
-            self.transcript.statements.retain(|_, told| told.end.is_none());
+            self.transcript.statements.retain(|_, recorded| recorded.end.is_none());
         }
         let number = self.transcript.count;
         self.transcript.count += 1;
         self.transcript.statements.insert(
             number,
-            ToldStatement {
+            RecordedStatement {
                 admitted,
                 started: pending.started,
-                seen: Seen::default(),
+                seen: RecordDigest::default(),
                 end: None,
                 final_summary: None,
             },
@@ -123,23 +123,23 @@ impl RemoteTransaction {
         discard: bool,
         records: &mut R,
     ) -> Result<PullReply, ForwardError> {
-        let Some(told) = self.transcript.statements.get_mut(&statement) else {
+        let Some(recorded) = self.transcript.statements.get_mut(&statement) else {
             return Err(ForwardError::Lost("the statement is not known".into()));
         };
-        let has = told.seen;
-        let reply = match told.final_summary.take() {
+        let delivered = recorded.seen;
+        let reply = match recorded.final_summary.take() {
             Some(summary) => PullReply::Done(summary),
             // The client had received all rows that it asked for when the leader was lost.
             None if n == Some(0) => PullReply::HasMore,
-            None => self.forward.pull(statement, n, discard, records, &mut told.seen, has).await?,
+            None => self.forward.pull(statement, n, discard, records, &mut recorded.seen, delivered).await?,
         };
-        told.end = end_of(&reply, discard).or(told.end);
+        recorded.end = end_of(&reply, discard).or(recorded.end);
         Ok(reply)
     }
 
     /// Returns the number of rows of a statement that the client has received.
     pub fn sent(&self, statement: usize) -> u64 {
-        self.transcript.statements.get(&statement).map_or(0, |told| told.seen.count)
+        self.transcript.statements.get(&statement).map_or(0, |recorded| recorded.seen.count)
     }
 
     pub async fn rollback(mut self: Box<Self>) -> Option<ForwardConnection> {
@@ -154,11 +154,11 @@ impl Transcript {
     }
 }
 
-impl ToldStatement {
+impl RecordedStatement {
     /// Replays the statement on another connection, up to the last row that the client has.
     async fn repeat(&mut self, forward: &mut ForwardConnection, number: usize) -> Result<(), ForwardError> {
         forward.run(&self.admitted.query, &self.admitted.parameters, None)?;
-        let mut seen = Seen::default();
+        let mut seen = RecordDigest::default();
         let mut end = None;
         let pulled_all = self.end.is_some_and(|end| !end.discarded);
         if self.seen.count > 0 || pulled_all {
@@ -170,7 +170,7 @@ impl ToldStatement {
             }
         }
         if self.end.is_some_and(|end| end.discarded) && end.is_none() {
-            let nothing = Seen::default();
+            let nothing = RecordDigest::default();
             end = end_of(
                 &forward.pull(number, None, true, &mut DiscardRecords, &mut seen, nothing).await?,
                 true,
@@ -202,20 +202,20 @@ impl ClientSession {
         records: &mut R,
         retry_until: &mut Option<Instant>,
     ) -> Result<PullAttempt, Failure> {
-        let Some(ExplicitTransaction { mode: Mode::Writing(Writing::There(remote)), .. }) = &mut self.open
+        let Some(ExplicitTransaction { mode: Mode::Writing(Writing::Remote(remote)), .. }) = &mut self.open
         else {
             return Err(failures::invalid("The transaction has ended."));
         };
         let sent_at = Instant::now();
         let pulling = Box::pin(remote.pull(statement, n, discard, records));
         let error = match self.client.interrupt.guard(pulling).await? {
-            Ok(reply) => return Ok(PullAttempt::Answered(reply)),
+            Ok(reply) => return Ok(PullAttempt::Remote(reply)),
             Err(error) => error,
         };
         let node = remote.forward.node();
         match self.attempt_error(node, error) {
             AttemptError::Failed(failure) | AttemptError::Final(failure) => return Err(failure),
-            AttemptError::NotDone | AttemptError::Unknown | AttemptError::KeyStale => {}
+            AttemptError::NotDone | AttemptError::Unknown | AttemptError::StaleKey => {}
         }
         self.forwarder.check_retry(node, sent_at)?;
         let interrupt = Arc::clone(&self.client.interrupt);
@@ -235,9 +235,9 @@ impl ClientSession {
         if let Some((node, sent_at)) = transcript.last_sent.take() {
             self.forwarder.check_retry(node, sent_at)?;
         }
-        let moved = match self.place_of_writes(&open.settings.database)? {
-            WritePlace::There(node) => self.run_transcript_at(node, open, transcript).await,
-            WritePlace::Here => self.run_transcript_here(open, transcript).await.map(Moved::Here),
+        let moved = match self.write_target(&open.settings.database)? {
+            WriteTarget::Remote(node) => self.run_transcript_at(node, open, transcript).await,
+            WriteTarget::Local => self.run_transcript_locally(open, transcript).await.map(Moved::Local),
         };
         if moved.is_ok() {
             tracing::debug!("replayed a transaction after losing its leader");
@@ -251,24 +251,24 @@ impl ClientSession {
         open: &ExplicitTransaction,
         transcript: &mut Transcript,
     ) -> Result<Moved, AttemptError<Failure>> {
-        let again = async {
+        let retrying = async {
             let mut forward = self.open_forward(node, &open.settings.database).await?;
             transcript.last_sent = Some((node, Instant::now()));
             forward.begin(&open.options)?;
-            for (number, told) in transcript.statements.values_mut().enumerate() {
-                told.repeat(&mut forward, number).await?;
+            for (number, recorded) in transcript.statements.values_mut().enumerate() {
+                recorded.repeat(&mut forward, number).await?;
             }
-            Ok::<_, ForwardError>(Moved::There(Box::new(forward)))
+            Ok::<_, ForwardError>(Moved::Remote(Box::new(forward)))
         };
-        again.await.map_err(|error| match self.attempt_error(node, error) {
+        retrying.await.map_err(|error| match self.attempt_error(node, error) {
             AttemptError::NotDone | AttemptError::Unknown => AttemptError::NotDone,
             // A statement that succeeded before has now failed or returned something else.
-            _ => AttemptError::Final(failures::another_answer()),
+            _ => AttemptError::Final(failures::replay_mismatch()),
         })
     }
 
     /// Replays the statements on the local writer, now that this node is the leader.
-    async fn run_transcript_here(
+    async fn run_transcript_locally(
         &mut self,
         open: &ExplicitTransaction,
         transcript: &Transcript,
@@ -276,38 +276,38 @@ impl ClientSession {
         let writer = &open.settings.database.writer;
         let mut held = HeldTransaction::new(None, writer.clone());
         let mut results = Vec::with_capacity(transcript.statements.len());
-        for told in transcript.statements.values() {
-            let statement = self.statement_of(&told.admitted, self.new_cancel_flag(), open.began_ns);
+        for recorded in transcript.statements.values() {
+            let statement = self.statement_of(&recorded.admitted, self.new_cancel_flag(), open.began_ns);
             let (statement, transaction) = (Arc::new(statement), held.take());
-            let answer = match interpret(writer.run(JobKind::Step { statement, transaction }).await) {
-                Ok(Completion::Executed(answer)) => *answer,
+            let response = match interpret(writer.run(JobKind::Step { statement, transaction }).await) {
+                Ok(Completion::Executed(response)) => *response,
                 Err(AttemptError::NotDone) => return Err(AttemptError::NotDone),
                 Err(AttemptError::Failed(failure)) if failure.code == codes::LOCK_CLIENT_STOPPED => {
                     return Err(failure.into());
                 }
-                _ => return Err(failures::another_answer().into()),
+                _ => return Err(failures::replay_mismatch().into()),
             };
-            held = HeldTransaction::new(answer.transaction, writer.clone());
-            let Ok(result) = answer.outcome else { return Err(failures::another_answer().into()) };
+            held = HeldTransaction::new(response.transaction, writer.clone());
+            let Ok(result) = response.outcome else { return Err(failures::replay_mismatch().into()) };
             let stats = WORDS.with(|words| stats(&result.counters, words)).map(Value::from);
-            let pending = Pending::new(told.admitted.clone(), None, told.started);
-            let mut running = pending.written(result, answer.index, answer.leader);
+            let pending = Pending::new(recorded.admitted.clone(), None, recorded.started);
+            let mut running = pending.written(result, response.index, response.leader);
             let is_same =
-                running.rows.skip(told.seen, self.dialect(), open.settings.database.memory.for_output())
-                    && told.end.is_none_or(|end| {
+                running.rows.skip(recorded.seen, self.dialect(), open.settings.database.memory.for_output())
+                    && recorded.end.is_none_or(|end| {
                         (end.discarded || running.rows.is_over()) && end.stats == stats_of(stats.as_ref())
                     });
             if !is_same {
-                return Err(failures::another_answer().into());
+                return Err(failures::replay_mismatch().into());
             }
             results.push(Some(running));
         }
-        self.take_over(results);
+        self.replace_results(results);
         Ok(held)
     }
 
     /// Replaces the client's open results with the locally replayed ones.
-    fn take_over(&mut self, mut results: Vec<Option<Running>>) {
+    fn replace_results(&mut self, mut results: Vec<Option<Running>>) {
         for state in self.results.values_mut() {
             if let ResultState::Remote { statement } = state
                 && let Some(running) = results.get_mut(*statement).and_then(Option::take)

@@ -10,16 +10,16 @@ use samyama_bolt::packstream::write_record;
 use samyama_exec::{Batch, ExecError, Reservation};
 use samyama_graph::entity_records::{Entities, NoEntities};
 use samyama_graph::{Value, View};
-use samyama_replica::answer::StoredEntities;
 use samyama_replica::engine::{self, RunOn, Statement};
 use samyama_replica::entities::GraphEntities;
 use samyama_replica::host::{Tokio, in_place};
 use samyama_replica::limits::INLINE_READ_BUDGET;
+use samyama_replica::stored_results::StoredEntities;
 
 use super::stream::{BufferPermit, Next, Stream};
 use crate::admit::databases::SessionDatabase;
 use crate::database::Database;
-use crate::forward::Seen;
+use crate::forward::RecordDigest;
 use crate::limits::{INLINE_BATCH_BYTES_MAX, INLINE_READ_ROWS_MAX};
 use crate::node::NodeContext;
 use crate::shares::memory::Unsent;
@@ -31,7 +31,7 @@ pub struct Rows {
     /// Produces the rows after the `ready` ones. None if there are no more.
     stream: Option<Stream>,
     /// The stream buffer permit for the current batch.
-    room: Option<BufferPermit>,
+    capacity: Option<BufferPermit>,
     /// The memory of the rows that [`Rows::gather`] has waited for.
     gathered: Vec<Unsent>,
     /// The reservation for a large, initially buffered result.
@@ -58,7 +58,7 @@ enum EntitySource {
         view: View,
         uuid: Arc<str>,
     },
-    Recalled(StoredEntities),
+    Stored(StoredEntities),
 }
 
 impl EntitySource {
@@ -66,7 +66,7 @@ impl EntitySource {
         match self {
             EntitySource::Nothing => work(&NoEntities),
             EntitySource::Graph { view, uuid } => work(&GraphEntities { graph: view, uuid }),
-            EntitySource::Recalled(recalled) => work(recalled),
+            EntitySource::Stored(stored_entities) => work(stored_entities),
         }
     }
 }
@@ -77,9 +77,9 @@ impl Rows {
     }
 
     /// Creates a result from stored rows. `rows` is None if they cannot be replayed.
-    pub fn recalled(rows: Option<Batch>, recalled: StoredEntities) -> Self {
+    pub fn from_stored(rows: Option<Batch>, stored_entities: StoredEntities) -> Self {
         let are_missing = rows.is_none();
-        Self { are_missing, ..Self::of(rows.into_iter().collect(), EntitySource::Recalled(recalled)) }
+        Self { are_missing, ..Self::of(rows.into_iter().collect(), EntitySource::Stored(stored_entities)) }
     }
 
     fn of(ready: VecDeque<Batch>, source: EntitySource) -> Self {
@@ -87,7 +87,7 @@ impl Rows {
             ready,
             skip: 0,
             stream: None,
-            room: None,
+            capacity: None,
             gathered: Vec::new(),
             reserved: None,
             failure: None,
@@ -101,9 +101,9 @@ impl Rows {
     }
 
     /// Skips the rows already sent to the client. Returns false if they differ. Only valid without a stream.
-    pub fn skip(&mut self, has: Seen, dialect: Dialect, mut memory: OutputMemory) -> bool {
-        let (mut seen, mut bytes) = (Seen::default(), Vec::new());
-        while seen.count < has.count {
+    pub fn skip(&mut self, delivered: RecordDigest, dialect: Dialect, mut memory: OutputMemory) -> bool {
+        let (mut seen, mut bytes) = (RecordDigest::default(), Vec::new());
+        while seen.count < delivered.count {
             let Some(batch) = self.ready.front().filter(|_| !self.are_missing) else { return false };
             if self.skip >= batch.rows {
                 self.skip = 0;
@@ -117,12 +117,12 @@ impl Rows {
             if written.is_err() {
                 return false;
             }
-            seen.note(&bytes);
+            seen.record(&bytes);
             self.skip += 1;
         }
-        self.any |= has.count > 0;
-        self.sent_before = has.count;
-        seen == has
+        self.any |= delivered.count > 0;
+        self.sent_before = delivered.count;
+        seen == delivered
     }
 
     /// Returns the number of rows that the client has received from another member.
@@ -145,7 +145,7 @@ impl Rows {
         discard: bool,
         records: &mut R,
     ) -> Result<bool, ExecError> {
-        if discard && n.is_none() && self.give_up() {
+        if discard && n.is_none() && self.cancel_remaining() {
             return Ok(false);
         }
         let (mut left, mut slice) = (n.unwrap_or(u64::MAX), TimeSlice::start());
@@ -164,7 +164,7 @@ impl Rows {
             if self.skip >= batch.rows {
                 self.skip = 0;
                 self.ready.pop_front();
-                self.room = None;
+                self.capacity = None;
                 continue;
             }
             if left == 0 {
@@ -212,7 +212,7 @@ impl Rows {
     pub async fn gather(&mut self, bytes_max: usize) -> Result<(), ExecError> {
         let mut bytes = self.ready_bytes();
         while self.fill().await? {
-            self.gathered.extend(self.room.take().map(|room| room.unsent));
+            self.gathered.extend(self.capacity.take().map(|capacity| capacity.unsent));
             bytes += self.ready.back().map_or(0, |batch| batch.bytes);
             if bytes > bytes_max {
                 return Err(engine::too_many_rows(bytes_max));
@@ -222,13 +222,13 @@ impl Rows {
     }
 
     /// Drops the remaining rows and cancels their statement. Returns false if it must run to completion.
-    fn give_up(&mut self) -> bool {
+    fn cancel_remaining(&mut self) -> bool {
         if self.must_finish && (self.stream.is_some() || self.failure.is_some()) {
             return false;
         }
         self.any |= self.stream.is_some() || !self.is_over();
         self.ready.clear();
-        (self.skip, self.stream, self.room, self.failure) = (0, None, None, None);
+        (self.skip, self.stream, self.capacity, self.failure) = (0, None, None, None);
         true
     }
 
@@ -239,9 +239,9 @@ impl Rows {
         }
         let Some(stream) = &mut self.stream else { return Ok(false) };
         let next = stream.next().await;
-        if let Ok(Next::Rows(batch, room)) = next {
+        if let Ok(Next::Rows(batch, capacity)) = next {
             self.ready.push_back(batch);
-            self.room = Some(room);
+            self.capacity = Some(capacity);
             return Ok(true);
         }
         self.stream = None;
@@ -254,7 +254,11 @@ impl Rows {
 
 /// Runs a read inline. Returns None if it is too slow or has too many rows; nothing has been sent by then, so
 /// it can restart elsewhere.
-pub fn read_here(database: &Database, statement: &Statement, view: &View) -> Result<Option<Rows>, ExecError> {
+pub fn read_inline(
+    database: &Database,
+    statement: &Statement,
+    view: &View,
+) -> Result<Option<Rows>, ExecError> {
     let mut batches = VecDeque::new();
     let mut rows = 0;
     let budget = std::time::Instant::now() + INLINE_READ_BUDGET;
@@ -289,7 +293,7 @@ pub async fn read(
     statement: Arc<Statement>,
     view: View,
 ) -> Result<Rows, ExecError> {
-    match read_here(database, &statement, &view)? {
+    match read_inline(database, &statement, &view)? {
         Some(rows) => Ok(rows),
         None => read_on_pool(node_context, database, statement, view).await,
     }

@@ -10,7 +10,7 @@ impl<T> Default for Results<T> {
 }
 
 impl<T> Results<T> {
-    fn place(&self, number: i64) -> Option<usize> {
+    fn position(&self, number: i64) -> Option<usize> {
         self.0.iter().rposition(|(known, _)| *known == number)
     }
 
@@ -19,26 +19,26 @@ impl<T> Results<T> {
     }
 
     pub fn get(&self, number: &i64) -> Option<&T> {
-        self.place(*number).map(|place| &self.0[place].1)
+        self.position(*number).map(|position| &self.0[position].1)
     }
 
     pub fn get_mut(&mut self, number: &i64) -> Option<&mut T> {
-        self.place(*number).map(|place| &mut self.0[place].1)
+        self.position(*number).map(|position| &mut self.0[position].1)
     }
 
     /// Adds a result. Replaces the one with the same number, if there is one.
     pub fn insert(&mut self, number: i64, result: T) {
-        match self.place(number) {
-            Some(place) => self.0[place].1 = result,
+        match self.position(number) {
+            Some(position) => self.0[position].1 = result,
             None => {
-                let place = self.0.partition_point(|(known, _)| *known < number);
-                self.0.insert(place, (number, result));
+                let position = self.0.partition_point(|(known, _)| *known < number);
+                self.0.insert(position, (number, result));
             }
         }
     }
 
     pub fn remove(&mut self, number: &i64) -> Option<T> {
-        self.place(*number).map(|place| self.0.remove(place).1)
+        self.position(*number).map(|position| self.0.remove(position).1)
     }
 
     /// Returns the results in the order of their numbers.
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn results_stand_in_the_order_of_their_numbers() {
+    fn results_are_ordered_by_id() {
         let mut results = Results::default();
         for number in [0, 2, 1] {
             results.insert(number, number * 10);

@@ -12,11 +12,11 @@ use samyama_exec::{
 };
 use samyama_graph::{Digest, Map, Value};
 use samyama_raft::{Leadership, LogIndex};
-use samyama_replica::answer::StoredResult;
 use samyama_replica::engine::{Program, Statement, WriteResult};
 use samyama_replica::history::record::{Origin, OriginConnection};
 use samyama_replica::keys::TransactionKeys;
 use samyama_replica::state::ReadPosition;
+use samyama_replica::stored_results::StoredResult;
 use samyama_replica::submit::Submission;
 use samyama_replica::writer::Reply;
 use tokio::sync::oneshot;
@@ -30,8 +30,8 @@ use super::summary::Summary;
 use crate::admit::options::TransactionSettings;
 use crate::admit::{Admitted, is_from_session};
 use crate::compile::plan_cache::Prepared;
-use crate::failures::of_execution;
-use crate::forward::Seen;
+use crate::failures::from_exec_error;
+use crate::forward::RecordDigest;
 use crate::limits::{COMMAND_BYTES_FREE, READY_ROWS_BYTES_FREE};
 use crate::security::principal::Principal;
 use crate::shares::memory::Charge;
@@ -47,7 +47,7 @@ pub struct Pending {
     /// The retry state of an auto-commit write.
     pub submission: Submission,
     /// The rows that the client received from a previous leader.
-    pub seen: Seen,
+    pub seen: RecordDigest,
 }
 
 /// A running or completed statement.
@@ -97,11 +97,11 @@ pub enum ResultState {
 impl Pending {
     pub fn new(admitted: Admitted, options: Option<TransactionOptions>, started: Instant) -> Self {
         let submission = Submission::once(admitted.settings.deadline);
-        Self { admitted, options, started, submitted: None, submission, seen: Seen::default() }
+        Self { admitted, options, started, submitted: None, submission, seen: RecordDigest::default() }
     }
 
     /// Returns whether the statement runs in several transactions (`CALL { } IN TRANSACTIONS`).
-    pub fn is_many(&self) -> bool {
+    pub fn is_batched(&self) -> bool {
         self.admitted.prepared.plan.is_batched()
     }
 
@@ -140,14 +140,15 @@ impl Pending {
 
     /// Replays the result stored under the same key.
     pub fn replayed(&self, answered: StoredResult, index: LogIndex) -> Running {
-        let recalled = answered.recalled.with_uuid(Arc::clone(&self.admitted.settings.database.uuid));
+        let stored_entities =
+            answered.stored_entities.with_uuid(Arc::clone(&self.admitted.settings.database.uuid));
         let Admitted { prepared, settings, security, .. } = &self.admitted;
         // Without an idempotency key this is still the first request, which a member has forwarded again.
         let is_visible = settings.client_key.is_none()
             || prepared.fields.is_empty()
             || security.read_scope().covers(answered.scope)
             || security.exact_scope() == answered.scope;
-        let rows = Rows::recalled(answered.rows.filter(|_| is_visible), recalled);
+        let rows = Rows::from_stored(answered.rows.filter(|_| is_visible), stored_entities);
         Running { repeated: true, ..self.done(rows, answered.counters, index) }
     }
 
@@ -194,7 +195,7 @@ impl Running {
 
     /// Converts an error raised while producing rows.
     pub fn failure(&self, error: &ExecError) -> Failure {
-        let failure = of_execution(error, self.settings.client_timeout);
+        let failure = from_exec_error(error, self.settings.client_timeout);
         if self.follows_batches() { after_committed_batches(failure) } else { failure }
     }
 
@@ -242,9 +243,9 @@ impl ClientSession {
     ) -> Statement {
         let mut statement = self.statement_of(&pending.admitted, cancel, transaction_ns);
         // The statement was forwarded to another member before this node became leader.
-        if let Some(note) = pending.submission.earlier_note() {
-            statement.keys.forward = Some(note.key);
-            statement.takes_key |= note.is_again;
+        if let Some(forwarding) = pending.submission.retry_metadata() {
+            statement.keys.forward = Some(forwarding.key);
+            statement.takes_key |= forwarding.is_retry;
         }
         statement
     }
@@ -263,8 +264,8 @@ impl ClientSession {
         Statement {
             // A read-only user needs no key and must not be able to fill the key table.
             takes_key: (client.is_some() && security.may_change_graph())
-                || settings.forward.is_some_and(|note| note.is_again),
-            keys: TransactionKeys { forward: settings.forward.map(|note| note.key), client },
+                || settings.forward.is_some_and(|forwarding| forwarding.is_retry),
+            keys: TransactionKeys { forward: settings.forward.map(|forwarding| forwarding.key), client },
             digest,
             program: Program::Cached(Arc::<Prepared>::clone(prepared)),
             parameters: prepared.bind(parameters),
@@ -290,10 +291,10 @@ impl ClientSession {
     }
 
     fn origin_of(&self, Admitted { settings, security, .. }: &Admitted, transaction_ns: i128) -> Origin {
-        let (client, logged_on) = (&self.client, self.client.identity.principal().user());
+        let (client, logged_in) = (&self.client, self.client.identity.principal().user());
         Origin {
             user: security.user.clone(),
-            impersonator: logged_on
+            impersonator: logged_in
                 .filter(|_| settings.impersonated.is_some())
                 .map(|user| Arc::clone(&user.name)),
             metadata: settings.metadata.clone(),

@@ -36,7 +36,7 @@ pub struct BufferPermit {
 /// The receiving end of a stream.
 pub struct Stream {
     pieces: mpsc::UnboundedReceiver<Result<Next, ExecError>>,
-    room: Arc<Semaphore>,
+    capacity: Arc<Semaphore>,
     cancel: CancelFlag,
     has_ended: bool,
 }
@@ -52,28 +52,28 @@ impl Stream {
         let shares = &node_context.shares;
         // A statement on a composite database waits for others, which need read threads themselves.
         let pool = if database.is_composite() { &shares.composites } else { &shares.read_threads };
-        let place = super::until(statement.deadline, pool.acquire(&database.tenant).map(Ok)).await?;
+        let slot = super::until(statement.deadline, pool.acquire(&database.tenant).map(Ok)).await?;
         let (sender, pieces) = mpsc::unbounded_channel();
-        let room = Arc::new(Semaphore::new(STREAM_BYTES_MAX));
+        let capacity = Arc::new(Semaphore::new(STREAM_BYTES_MAX));
         let cancel = statement.cancel.clone();
-        let mut maker = Producer {
+        let mut producer = Producer {
             database: Arc::clone(database),
             waiting: Arc::clone(&shares.streams_waiting),
             pool: Arc::clone(pool),
             runtime: Handle::current(),
             pieces: sender,
-            room: Arc::clone(&room),
-            place: Some(place),
+            capacity: Arc::clone(&capacity),
+            slot: Some(slot),
             thread_memory: None,
-            refusal: None,
+            rejection: None,
         };
         tokio::task::spawn_blocking(move || {
-            let ended = engine::run_read(&statement, &view, RunOn::Pool, |batch| maker.send(batch));
-            let ended = maker.refusal.take().map_or(ended, Err);
+            let ended = engine::run_read(&statement, &view, RunOn::Pool, |batch| producer.send(batch));
+            let ended = producer.rejection.take().map_or(ended, Err);
             // The reader may have been dropped.
-            drop(maker.pieces.send(ended.map(Next::End)));
+            drop(producer.pieces.send(ended.map(Next::End)));
         });
-        Ok(Self { pieces, room, cancel, has_ended: false })
+        Ok(Self { pieces, capacity, cancel, has_ended: false })
     }
 
     pub async fn next(&mut self) -> Result<Next, ExecError> {
@@ -89,7 +89,7 @@ impl Drop for Stream {
             // A thread that is not producing rows only checks this flag.
             self.cancel.raise();
         }
-        self.room.close();
+        self.capacity.close();
     }
 }
 
@@ -101,13 +101,13 @@ struct Producer {
     waiting: Arc<Quota>,
     runtime: Handle,
     pieces: mpsc::UnboundedSender<Result<Next, ExecError>>,
-    room: Arc<Semaphore>,
+    capacity: Arc<Semaphore>,
     /// This thread's pool slot. None while it waits for the client.
-    place: Option<Permit>,
+    slot: Option<Permit>,
     /// Reserved at the first wait, when the pool stops bounding the number of these threads.
     thread_memory: Option<Reservation>,
     /// An error from the stream itself, as opposed to its statement.
-    refusal: Option<ExecError>,
+    rejection: Option<ExecError>,
 }
 
 impl Producer {
@@ -115,37 +115,38 @@ impl Producer {
     fn send(&mut self, batch: Batch) -> bool {
         // The lower bound limits the number of batches. The upper bound lets an oversized batch through.
         let weight = batch.bytes.clamp(STREAM_BYTES_MAX / STREAM_BATCHES_MAX, STREAM_BYTES_MAX) as u32;
-        let permit = match Arc::clone(&self.room).try_acquire_many_owned(weight) {
+        let permit = match Arc::clone(&self.capacity).try_acquire_many_owned(weight) {
             Ok(permit) => permit,
             Err(TryAcquireError::Closed) => return false,
-            Err(TryAcquireError::NoPermits) => match self.wait_for_room(weight) {
+            Err(TryAcquireError::NoPermits) => match self.wait_for_capacity(weight) {
                 Some(permit) => permit,
                 None => return false,
             },
         };
-        let Ok(unsent) = self.database.memory.unsent(batch.bytes).map_err(|error| self.refusal = Some(error))
+        let Ok(unsent) =
+            self.database.memory.unsent(batch.bytes).map_err(|error| self.rejection = Some(error))
         else {
             return false;
         };
-        let room = BufferPermit { _permit: permit, unsent };
-        self.pieces.send(Ok(Next::Rows(batch, room))).is_ok()
+        let capacity = BufferPermit { _permit: permit, unsent };
+        self.pieces.send(Ok(Next::Rows(batch, capacity))).is_ok()
     }
 
     /// Waits for buffer space. Returns None if the client disconnected or too many threads are already
     /// blocked.
-    fn wait_for_room(&mut self, weight: u32) -> Option<OwnedSemaphorePermit> {
+    fn wait_for_capacity(&mut self, weight: u32) -> Option<OwnedSemaphorePermit> {
         let Some(_waiting) = self.waiting.try_acquire(&self.database.tenant, 1) else {
-            self.refusal = Some(too_many_waiting(&self.database.tenant));
+            self.rejection = Some(too_many_waiting(&self.database.tenant));
             return None;
         };
         if self.thread_memory.is_none() {
             let reserved = self.database.memory.reserve(THREAD_BYTES);
-            self.thread_memory = Some(reserved.map_err(|error| self.refusal = Some(error)).ok()?);
+            self.thread_memory = Some(reserved.map_err(|error| self.rejection = Some(error)).ok()?);
         }
-        self.place = None;
-        let permit = self.runtime.block_on(Arc::clone(&self.room).acquire_many_owned(weight)).ok()?;
-        let place = self.runtime.block_on(self.pool.acquire(&self.database.tenant));
-        self.place = Some(place);
+        self.slot = None;
+        let permit = self.runtime.block_on(Arc::clone(&self.capacity).acquire_many_owned(weight)).ok()?;
+        let slot = self.runtime.block_on(self.pool.acquire(&self.database.tenant));
+        self.slot = Some(slot);
         Some(permit)
     }
 }

@@ -137,27 +137,34 @@ fn without_estimates(plan: Value) -> Value {
 }
 
 /// A memoized summary value and its inputs.
-struct LastMade<T> {
+struct Memoized<T> {
     database: Arc<str>,
     /// The inputs that produced the value.
-    what: T,
+    inputs: T,
     value: Value,
 }
 
-impl<T: PartialEq> LastMade<T> {
-    /// Returns the value for `what`, calling `write` only if the inputs changed.
-    fn again(last: &mut Option<Self>, database: &Arc<str>, what: T, write: impl FnOnce() -> Value) -> Value {
+impl<T: PartialEq> Memoized<T> {
+    /// Returns the value for `inputs`, calling `write` only if the inputs changed.
+    fn get_or_compute(
+        last: &mut Option<Self>,
+        database: &Arc<str>,
+        inputs: T,
+        write: impl FnOnce() -> Value,
+    ) -> Value {
         match last {
-            Some(last) if last.what == what && last.database == *database => last.value.clone(),
-            last => last.insert(Self { database: Arc::clone(database), what, value: write() }).value.clone(),
+            Some(last) if last.inputs == inputs && last.database == *database => last.value.clone(),
+            last => {
+                last.insert(Self { database: Arc::clone(database), inputs, value: write() }).value.clone()
+            }
         }
     }
 }
 
 /// This thread's memoized values. Between writes, all reads of a database have the same status and bookmark.
 struct Last {
-    outcome: Option<LastMade<StatusFacts>>,
-    bookmark: Option<LastMade<LogIndex>>,
+    outcome: Option<Memoized<StatusFacts>>,
+    bookmark: Option<Memoized<LogIndex>>,
 }
 
 thread_local! {
@@ -166,7 +173,9 @@ thread_local! {
 
 fn bookmark(database: &Arc<str>, index: LogIndex) -> Value {
     LAST.with_borrow_mut(|last| {
-        LastMade::again(&mut last.bookmark, database, index, || write_bookmark(database, index).into())
+        Memoized::get_or_compute(&mut last.bookmark, database, index, || {
+            write_bookmark(database, index).into()
+        })
     })
 }
 
@@ -188,7 +197,7 @@ impl StatusFacts {
     /// Returns a list that contains only the status of this outcome.
     fn in_memory(self, database: &Arc<str>, words: &Words) -> Value {
         LAST.with_borrow_mut(|last| {
-            LastMade::again(&mut last.outcome, database, self, || {
+            Memoized::get_or_compute(&mut last.outcome, database, self, || {
                 vec![Value::from(self.status(words))].into()
             })
         })
@@ -336,7 +345,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_told_last_is_not_told_of_another_outcome() {
+    fn a_memoized_status_is_not_reused_for_another_outcome() {
         let leader = |term| Some(Leadership { term, node: 1 });
         let first = StatusFacts {
             has_columns: true,

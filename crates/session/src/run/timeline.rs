@@ -19,7 +19,7 @@ pub(super) fn with_timeline(profile: Value, trace: &EntryTrace) -> Value {
     let Value::Map(root) = profile else { return profile };
     let now = trace.proposed.elapsed().as_micros() as u64;
     let us = |us: u64| Value::Integer(us as i64);
-    let mut stations = Map::from_pairs([
+    let mut timings = Map::from_pairs([
         (Arc::from("index"), us(trace.index)),
         (Arc::from("term"), us(trace.term)),
         (Arc::from("proposed_us"), us(0)),
@@ -27,16 +27,16 @@ pub(super) fn with_timeline(profile: Value, trace: &EntryTrace) -> Value {
         (Arc::from("applied_us"), us(trace.applied_us.unwrap_or(now))),
     ]);
     if let Some(flushed) = trace.flushed_us {
-        stations.insert(Arc::from("on_disk_here_us"), us(flushed));
+        timings.insert(Arc::from("on_disk_here_us"), us(flushed));
     }
     let followers = trace.followers_us.iter().map(|(node, at)| (Arc::from(node.to_string()), us(*at)));
-    stations.insert(Arc::from("on_disk_of_followers_us"), Map::from_pairs(followers).into());
+    timings.insert(Arc::from("on_disk_of_followers_us"), Map::from_pairs(followers).into());
     let mut root = Map::clone(&root);
     let mut arguments = match root.remove("args") {
         Some(Value::Map(arguments)) => Map::clone(&arguments),
         _ => Map::new(),
     };
-    arguments.insert(Arc::from("Consensus"), stations.into());
+    arguments.insert(Arc::from("Consensus"), timings.into());
     root.insert(Arc::from("args"), arguments.into());
     root.into()
 }

@@ -10,21 +10,21 @@ use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::keys::ForwardKey;
 use samyama_replica::limits::ENTRY_BYTES_TARGET;
 use samyama_replica::state::{Published, ReplicaState};
-use samyama_replica::submit::key_allocator::{ForwardNote, KeyAllocator};
+use samyama_replica::submit::key_allocator::{ForwardMetadata, KeyAllocator};
 use samyama_replica::submit::{
     self, AttemptError, Completion, Leader, Resolution, Submission, SubmitError, interpret,
 };
-use samyama_replica::writer::{Answer, HeldTransaction, JobKind, Refusal};
+use samyama_replica::writer::{HeldTransaction, JobKind, JobResponse, Rejection};
 
 use super::composite::CompositeTransaction;
-use super::leader::{LeaderLocator, WritePlace};
+use super::leader::{LeaderLocator, WriteTarget};
 use super::remote::{Moved, RemoteTransaction, Transcript};
 use super::repeated::RepeatedTransaction;
 use super::statement::{Pending, ResultState};
 use super::{ClientSession, result};
 use crate::admit::databases::SessionDatabase;
 use crate::admit::options::{TransactionSettings, memory_bytes};
-use crate::failures::{self, of_execution, of_read, of_refusal};
+use crate::failures::{self, from_exec_error, from_read_error, from_rejection};
 use crate::forward::Forwarder;
 use crate::node::databases::waiting::Awaited;
 use crate::shares::memory::Charge;
@@ -65,11 +65,11 @@ pub enum Mode {
 /// The location of a write transaction.
 pub enum Writing {
     /// Nothing has run yet.
-    Nowhere,
+    NotStarted,
     /// On the local writer.
-    Here(HeldTransaction),
+    Local(HeldTransaction),
     /// On a remote leader.
-    There(Box<RemoteTransaction>),
+    Remote(Box<RemoteTransaction>),
     /// Its leader was lost. It can be replayed once it is known not to have committed.
     Lost(Box<Transcript>),
     /// Already committed under the same key.
@@ -88,11 +88,11 @@ impl ExplicitTransaction {
         let tenant = &settings.database.tenant;
         let permit = quota.try_acquire(tenant, 1).ok_or_else(|| {
             let shares = tenant.describe_shares().unwrap_or_default();
-            let why = format!(
+            let reason = format!(
                 "Too many transactions are open: limits.transactions_max is {}.{shares}",
                 quota.capacity
             );
-            Failure::new(codes::MAXIMUM_TRANSACTION_LIMIT_REACHED, gql::LIMIT_REACHED, why)
+            Failure::new(codes::MAXIMUM_TRANSACTION_LIMIT_REACHED, gql::LIMIT_REACHED, reason)
         })?;
         Ok(Self {
             _charge: settings.database.charge(memory_bytes(&options))?,
@@ -114,23 +114,23 @@ impl ExplicitTransaction {
     pub fn is_untouched(&self) -> bool {
         match &self.mode {
             Mode::Reading(published) => published.is_none(),
-            Mode::Writing(writing) => matches!(writing, Writing::Nowhere),
+            Mode::Writing(writing) => matches!(writing, Writing::NotStarted),
             Mode::Composite(transaction) => transaction.is_untouched(),
         }
     }
 
     pub async fn rollback(self, forwarder: &Forwarder) {
-        if let Mode::Writing(Writing::There(remote)) = self.mode
+        if let Mode::Writing(Writing::Remote(remote)) = self.mode
             && let Some(forward) = remote.rollback().await
         {
-            forwarder.give_back(forward);
+            forwarder.release(forward);
         }
     }
 }
 
 /// Returns the failure for a transaction that could not fail over.
-pub(super) fn lost(given_up: SubmitError<Failure>) -> Failure {
-    match given_up {
+pub(super) fn lost(submit_error: SubmitError<Failure>) -> Failure {
+    match submit_error {
         SubmitError::Failed(failure) => failure,
         SubmitError::NotDone => failures::leader_lost(),
         SubmitError::Unknown => failures::unknown(),
@@ -142,7 +142,7 @@ impl ClientSession {
         if settings.database.is_composite() {
             return Mode::Composite(self.begin_on_composite(settings, options));
         }
-        if settings.read_only { Mode::Reading(None) } else { Mode::Writing(Writing::Nowhere) }
+        if settings.read_only { Mode::Reading(None) } else { Mode::Writing(Writing::NotStarted) }
     }
 
     /// Moves an open transaction that has run no statements to another database.
@@ -165,23 +165,23 @@ impl ClientSession {
     pub(super) async fn commit_open(
         &mut self,
         mut open: ExplicitTransaction,
-        note: Option<ForwardNote>,
+        forwarding: Option<ForwardMetadata>,
     ) -> Result<LogIndex, Failure> {
-        if let Some(note) = note.filter(|note| note.resolves) {
-            return self.resolve_for_member(&open.settings.database, note.key).await;
+        if let Some(forwarding) = forwarding.filter(|forwarding| forwarding.resolves) {
+            return self.resolve_for_member(&open.settings.database, forwarding.key).await;
         }
         let database = Arc::clone(&open.settings.database);
         let index = match &mut open.mode {
             Mode::Reading(Some(published)) => published.index,
-            Mode::Reading(None) | Mode::Writing(Writing::Nowhere) => database.published().index,
+            Mode::Reading(None) | Mode::Writing(Writing::NotStarted) => database.published().index,
             Mode::Writing(Writing::Repeated(repeat)) => repeat.commit()?,
-            Mode::Writing(Writing::Here(held)) => {
-                commit_here(&database, held, note.map(|note| note.key)).await?
+            Mode::Writing(Writing::Local(held)) => {
+                commit_locally(&database, held, forwarding.map(|forwarding| forwarding.key)).await?
             }
             Mode::Composite(_) => {
                 return Err(failures::invalid("A composite database has no log of its own."));
             }
-            Mode::Writing(Writing::There(_) | Writing::Lost(_)) => {
+            Mode::Writing(Writing::Remote(_) | Writing::Lost(_)) => {
                 let mut transaction = OpenTransaction { session: self, open: &mut open };
                 submit::commit(&mut transaction).await.map_err(lost)?
             }
@@ -196,16 +196,16 @@ impl ClientSession {
         database: &SessionDatabase,
         key: ForwardKey,
     ) -> Result<LogIndex, Failure> {
-        match self.place_of_writes(database) {
+        match self.write_target(database) {
             // The writer rejects the request if this node is not the leader.
             Ok(_) | Err(AttemptError::NotDone) => {}
             Err(AttemptError::Final(failure)) => return Err(failure),
             Err(_) => return Err(failures::no_leader()),
         }
-        match submit::resolve_here(&database.writer, key).await {
+        match submit::resolve_locally(&database.writer, key).await {
             Some(Resolution::Applied(index)) => Ok(index),
             Some(Resolution::Never) => Err(failures::abandoned()),
-            Some(Resolution::Unknown) => Err(of_refusal(&Refusal::KeyStale)),
+            Some(Resolution::Unknown) => Err(from_rejection(&Rejection::StaleKey)),
             None => Err(failures::no_leader()),
         }
     }
@@ -242,7 +242,7 @@ impl ClientSession {
         open.mode = Mode::Reading(Some(Arc::clone(&published)));
         self.client.replan(&mut pending.admitted).await?;
         let mut statement = self.statement(&pending, open.began_ns);
-        statement.security = self.client.security_now(&pending.admitted)?;
+        statement.security = self.client.current_security(&pending.admitted)?;
         let scope = statement.security.read_scope();
         open.has_scope_changed |= *open.first_scope.get_or_insert(scope) != scope;
         statement.security.has_scope_changed = open.has_scope_changed;
@@ -256,7 +256,7 @@ impl ClientSession {
             published.view.clone(),
         );
         let rows = self.client.interrupt.guard(reading).await?;
-        let rows = rows.map_err(|error| of_execution(&error, pending.admitted.settings.client_timeout))?;
+        let rows = rows.map_err(|error| from_exec_error(&error, pending.admitted.settings.client_timeout))?;
         Ok(ResultState::Running(pending.running(rows, published.position())))
     }
 
@@ -270,14 +270,15 @@ impl ClientSession {
         let database = Arc::clone(&open.settings.database);
         let mut submission = Submission::uncommitted();
         loop {
-            let asked = database.raft.leader_now();
+            let attempted_leader = database.raft.current_leader();
             let attempt_error = match self.step(open, pending).await {
                 Ok(state) => return Ok(state),
                 Err(attempt_error) => attempt_error,
             };
             let locator = LeaderLocator { session: self, database: &database };
-            let again = Box::pin(submit::again(&locator, &mut submission, asked, attempt_error));
-            self.client.interrupt.guard(again).await?.map_err(|given_up| match given_up {
+            let retrying =
+                Box::pin(submit::prepare_retry(&locator, &mut submission, attempted_leader, attempt_error));
+            self.client.interrupt.guard(retrying).await?.map_err(|submit_error| match submit_error {
                 SubmitError::Failed(failure) => failure,
                 SubmitError::NotDone | SubmitError::Unknown => failures::no_leader(),
             })?;
@@ -294,26 +295,26 @@ impl ClientSession {
         let Mode::Writing(writing) = &mut open.mode else {
             return Err(failures::write_in_read_mode().into());
         };
-        if matches!(writing, Writing::Nowhere)
-            && let WritePlace::There(node) = self.route_write(&mut pending.admitted).await?
+        if matches!(writing, Writing::NotStarted)
+            && let WriteTarget::Remote(node) = self.route_write(&mut pending.admitted).await?
         {
-            *writing = Writing::There(Box::new(self.begin_at(node, database, &open.options).await?));
+            *writing = Writing::Remote(Box::new(self.begin_at(node, database, &open.options).await?));
         }
         let transaction = match writing {
             Writing::Repeated(repeat) => {
                 let running = repeat.run(pending)?;
                 return Ok(ResultState::Running(Box::new(running)));
             }
-            Writing::There(remote) => return Ok(ResultState::Remote { statement: remote.run(pending)? }),
+            Writing::Remote(remote) => return Ok(ResultState::Remote { statement: remote.run(pending)? }),
             Writing::Lost(_) => return Err(failures::leader_lost().into()),
-            Writing::Nowhere => None,
-            Writing::Here(held) => held.take(),
+            Writing::NotStarted => None,
+            Writing::Local(held) => held.take(),
         };
-        let is_first = matches!(writing, Writing::Nowhere);
+        let is_first = matches!(writing, Writing::NotStarted);
         let statement = Arc::new(self.statement(pending, open.began_ns));
         let reply = database.writer.run(JobKind::Step { statement, transaction });
         match interpret(self.client.interrupt.guard(reply).await?) {
-            Ok(Completion::Executed(answer)) => Ok(stepped(open, pending, *answer)?),
+            Ok(Completion::Executed(response)) => Ok(finish_step(open, pending, *response)?),
             Ok(Completion::Duplicate(applied)) => {
                 let key = open.settings.client_key.as_deref().unwrap_or_default();
                 let mut repeat = RepeatedTransaction::new(key, &applied)?;
@@ -341,39 +342,40 @@ impl ClientSession {
 }
 
 /// Commits a transaction on the local writer.
-async fn commit_here(
+async fn commit_locally(
     database: &SessionDatabase,
     held: &mut HeldTransaction,
     forward: Option<ForwardKey>,
 ) -> Result<LogIndex, Failure> {
     let bytes = held.encoding_bytes();
     let reserved = (bytes > ENTRY_BYTES_TARGET).then(|| database.memory.reserve(bytes)).transpose();
-    let _reserved = reserved.map_err(|error| of_execution(&error, false))?;
+    let _reserved = reserved.map_err(|error| from_exec_error(&error, false))?;
     let Some(transaction) = held.take() else { return Ok(database.published().index) };
     let reply = database.writer.run(JobKind::Commit { transaction, forward }).await;
     match interpret(reply).map_err(AttemptError::into_failure)? {
-        Completion::Executed(answer) => database
-            .confirm(&answer)
+        Completion::Executed(response) => database
+            .confirm(&response)
             .await
-            .map_err(|error| of_read(&error))?
+            .map_err(|error| from_read_error(&error))?
             .ok_or_else(failures::leader_lost),
         Completion::Duplicate(applied) => Ok(applied.index),
     }
 }
 
 /// Converts the writer's response into a result and stores the returned transaction.
-fn stepped(
+fn finish_step(
     open: &mut ExplicitTransaction,
     pending: &Pending,
-    answer: Answer,
+    response: JobResponse,
 ) -> Result<ResultState, Failure> {
-    let Answer { outcome, index, leader, transaction, .. } = answer;
+    let JobResponse { outcome, index, leader, transaction, .. } = response;
     let bytes = transaction.as_ref().map_or(0, |transaction| transaction.memory_bytes());
     let held = HeldTransaction::new(transaction, open.settings.database.writer.clone());
-    let result = outcome.map_err(|error| of_execution(&error, pending.admitted.settings.client_timeout))?;
+    let result =
+        outcome.map_err(|error| from_exec_error(&error, pending.admitted.settings.client_timeout))?;
     open.changes_charge = None;
     open.changes_charge = Some(open.settings.database.charge(bytes)?);
-    open.mode = Mode::Writing(Writing::Here(held));
+    open.mode = Mode::Writing(Writing::Local(held));
     Ok(ResultState::Running(Box::new(pending.written(result, index, leader))))
 }
 
@@ -414,13 +416,13 @@ impl Leader for OpenTransaction<'_> {
 }
 
 impl submit::Transaction for OpenTransaction<'_> {
-    async fn commit(&mut self, note: ForwardNote) -> Result<LogIndex, AttemptError<Failure>> {
+    async fn commit(&mut self, forwarding: ForwardMetadata) -> Result<LogIndex, AttemptError<Failure>> {
         let sent_at = Instant::now();
-        let nowhere = Mode::Writing(Writing::Nowhere);
-        match std::mem::replace(&mut self.open.mode, nowhere) {
-            Mode::Writing(Writing::There(mut remote)) => match remote.forward.commit(note).await {
+        let not_started = Mode::Writing(Writing::NotStarted);
+        match std::mem::replace(&mut self.open.mode, not_started) {
+            Mode::Writing(Writing::Remote(mut remote)) => match remote.forward.commit(forwarding).await {
                 Ok(index) => {
-                    self.session.forwarder.give_back(remote.forward);
+                    self.session.forwarder.release(remote.forward);
                     Ok(index)
                 }
                 Err(error) => {
@@ -431,8 +433,8 @@ impl submit::Transaction for OpenTransaction<'_> {
                 }
             },
             // The transaction was replayed locally because this node became leader.
-            Mode::Writing(Writing::Here(mut held)) => {
-                Ok(commit_here(&self.open.settings.database, &mut held, None).await?)
+            Mode::Writing(Writing::Local(mut held)) => {
+                Ok(commit_locally(&self.open.settings.database, &mut held, None).await?)
             }
             lost => {
                 self.open.mode = lost;
@@ -441,10 +443,10 @@ impl submit::Transaction for OpenTransaction<'_> {
         }
     }
 
-    async fn run_again(&mut self) -> Result<(), AttemptError<Failure>> {
+    async fn replay(&mut self) -> Result<(), AttemptError<Failure>> {
         let Mode::Writing(writing) = &mut self.open.mode else { return Ok(()) };
-        let mut transcript = match std::mem::replace(writing, Writing::Nowhere) {
-            Writing::There(remote) => remote.transcript,
+        let mut transcript = match std::mem::replace(writing, Writing::NotStarted) {
+            Writing::Remote(remote) => remote.transcript,
             Writing::Lost(transcript) => *transcript,
             other => {
                 *writing = other;
@@ -456,9 +458,9 @@ impl submit::Transaction for OpenTransaction<'_> {
         }
         let moved = self.session.run_transcript(self.open, &mut transcript).await;
         let (writing, result) = match moved {
-            Ok(Moved::Here(held)) => (Writing::Here(held), Ok(())),
-            Ok(Moved::There(forward)) => {
-                (Writing::There(Box::new(RemoteTransaction { forward: *forward, transcript })), Ok(()))
+            Ok(Moved::Local(held)) => (Writing::Local(held), Ok(())),
+            Ok(Moved::Remote(forward)) => {
+                (Writing::Remote(Box::new(RemoteTransaction { forward: *forward, transcript })), Ok(()))
             }
             Err(attempt_error) => (Writing::Lost(Box::new(transcript)), Err(attempt_error)),
         };

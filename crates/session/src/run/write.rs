@@ -6,49 +6,57 @@ use samyama_exec::Counters;
 use samyama_raft::MemberId;
 use samyama_replica::keys::AppliedTransaction;
 use samyama_replica::submit::{self, AttemptError, Completion, SubmitError, interpret};
-use samyama_replica::writer::{Answer, Refusal, Reply};
+use samyama_replica::writer::{JobResponse, Rejection, Reply};
 
 use super::ClientSession;
 use super::forwarded::Forwarded;
-use super::leader::{LeaderLocator, WritePlace};
+use super::leader::{LeaderLocator, WriteTarget};
 use super::statement::{Pending, ResultState, Running};
 use super::timeline::with_timeline;
-use crate::failures::{self, of_execution, of_read};
+use crate::failures::{self, from_exec_error, from_read_error};
 use crate::forward::ForwardConnection;
 
 /// Where a write runs.
 enum Started {
-    Here(Box<Running>),
+    Local(Box<Running>),
     /// The request is sent with the first PULL.
-    There(Box<ForwardConnection>),
+    Remote(Box<ForwardConnection>),
 }
 
 impl ClientSession {
     /// Runs an auto-commit write, retrying across leader changes.
     pub(super) async fn write(&mut self, mut pending: Pending) -> Result<ResultState, Failure> {
         loop {
-            let asked = pending.admitted.settings.database.raft.leader_now();
+            let attempted_leader = pending.admitted.settings.database.raft.current_leader();
             match self.attempt(&mut pending).await {
-                Ok(Started::Here(running)) => return Ok(ResultState::Running(running)),
-                Ok(Started::There(forward)) => {
+                Ok(Started::Local(running)) => return Ok(ResultState::Running(running)),
+                Ok(Started::Remote(forward)) => {
                     return Ok(ResultState::Forwarded(Box::new(Forwarded::new(*forward, pending))));
                 }
-                Err(attempt_error) => self.again(&mut pending, asked, attempt_error).await?,
+                Err(attempt_error) => {
+                    self.prepare_retry(&mut pending, attempted_leader, attempt_error).await?
+                }
             }
         }
     }
 
     /// Handles a failed attempt. Returns `Ok` to retry, or the failure to report.
-    pub(super) async fn again(
+    pub(super) async fn prepare_retry(
         &self,
         pending: &mut Pending,
-        asked: Option<MemberId>,
+        attempted_leader: Option<MemberId>,
         attempt_error: AttemptError<Failure>,
     ) -> Result<(), Failure> {
         let locator = LeaderLocator { session: self, database: &pending.admitted.settings.database };
         // Boxed so that this rare path does not enlarge every write's future.
-        let decided = Box::pin(submit::again(&locator, &mut pending.submission, asked, attempt_error)).await;
-        decided.map_err(|given_up| match given_up {
+        let decided = Box::pin(submit::prepare_retry(
+            &locator,
+            &mut pending.submission,
+            attempted_leader,
+            attempt_error,
+        ))
+        .await;
+        decided.map_err(|submit_error| match submit_error {
             SubmitError::Failed(failure) => failure,
             SubmitError::NotDone => failures::no_leader(),
             SubmitError::Unknown if pending.seen.count > 0 => failures::rows_lost(pending.seen.count),
@@ -59,32 +67,32 @@ impl ClientSession {
     /// Attempts the write once on the current leader.
     async fn attempt(&mut self, pending: &mut Pending) -> Result<Started, AttemptError<Failure>> {
         if let Some(submitted) = pending.submitted.take() {
-            let reply = submitted.await.unwrap_or(Reply::Refused(Refusal::Unknown));
+            let reply = submitted.await.unwrap_or(Reply::Rejected(Rejection::Unknown));
             // If it was rejected because of its predecessor, retry it like any other write.
-            if !matches!(reply, Reply::Refused(Refusal::Behind)) {
-                return self.replied(pending, reply).await;
+            if !matches!(reply, Reply::Rejected(Rejection::Skipped)) {
+                return self.handle_reply(pending, reply).await;
             }
         }
         match self.route_write(&mut pending.admitted).await? {
-            WritePlace::There(node) => self.forward_write(node, pending).await,
-            WritePlace::Here => {
+            WriteTarget::Remote(node) => self.forward_write(node, pending).await,
+            WriteTarget::Local => {
                 let reply = self.submit(pending).await;
-                self.replied(pending, reply).await
+                self.handle_reply(pending, reply).await
             }
         }
     }
 
     /// Handles the reply of this node's writer.
-    async fn replied(&self, pending: &Pending, reply: Reply) -> Result<Started, AttemptError<Failure>> {
+    async fn handle_reply(&self, pending: &Pending, reply: Reply) -> Result<Started, AttemptError<Failure>> {
         let mut running = match interpret(reply) {
-            Ok(Completion::Executed(answer)) => self.answered(pending, *answer).await?,
+            Ok(Completion::Executed(response)) => self.confirm_response(pending, *response).await?,
             Ok(Completion::Duplicate(applied)) => self.repeated(pending, &applied)?,
             // Only the forwarding member can allocate another key.
-            Err(error @ AttemptError::KeyStale) if pending.admitted.settings.forward.is_some() => {
+            Err(error @ AttemptError::StaleKey) if pending.admitted.settings.forward.is_some() => {
                 return Err(AttemptError::Final(error.into_failure()));
             }
             // Without a key, a retry could apply the write twice.
-            Err(AttemptError::Unknown) if pending.submission.earlier_note().is_none() => {
+            Err(AttemptError::Unknown) if pending.submission.retry_metadata().is_none() => {
                 return Err(AttemptError::Final(self.pipeline.extend_to_submitted(failures::unknown())));
             }
             Err(error) => return Err(error),
@@ -95,7 +103,7 @@ impl ClientSession {
         {
             return Err(AttemptError::Final(failures::rows_lost(pending.seen.count)));
         }
-        Ok(Started::Here(Box::new(running)))
+        Ok(Started::Local(Box::new(running)))
     }
 
     /// Sends the write to another member. The response arrives with the first PULL.
@@ -108,25 +116,29 @@ impl ClientSession {
         let opened = Box::pin(self.open_forward(node, database)).await;
         let mut forward = opened.map_err(|error| Self::unopened(node, error))?;
         let mut options = pending.options.clone().unwrap_or_default();
-        options.forward = pending.submission.note(&database.forward_keys).to_value();
+        options.forward = pending.submission.forward_metadata(&database.forward_keys).to_value();
         let sent = forward.run(&pending.admitted.query, &pending.admitted.parameters, Some(&options));
         sent.map_err(|error| AttemptError::Failed(error.into_failure(node)))?;
-        Ok(Started::There(Box::new(forward)))
+        Ok(Started::Remote(Box::new(forward)))
     }
 
     /// Builds the result of a local write after confirming that this node was the leader when it ran.
-    async fn answered(&self, pending: &Pending, answer: Answer) -> Result<Running, AttemptError<Failure>> {
+    async fn confirm_response(
+        &self,
+        pending: &Pending,
+        response: JobResponse,
+    ) -> Result<Running, AttemptError<Failure>> {
         let database = &pending.admitted.settings.database;
-        let index = match (database.confirm(&answer).await, self.pipeline.submitted()) {
+        let index = match (database.confirm(&response).await, self.pipeline.submitted()) {
             (Ok(Some(index)), _) => index,
             (Ok(None), 0) => return Err(AttemptError::NotDone),
-            (Err(error), 0) => return Err(of_read(&error).into()),
+            (Err(error), 0) => return Err(from_read_error(&error).into()),
             // Later statements may have committed, so this one must not run again after them.
             _ => return Err(self.pipeline.extend_to_submitted(failures::unknown()).into()),
         };
-        let Answer { outcome, leader, proven, .. } = answer;
+        let JobResponse { outcome, leader, proven, .. } = response;
         let mut result = outcome.map_err(|error| {
-            AttemptError::Failed(of_execution(&error, pending.admitted.settings.client_timeout))
+            AttemptError::Failed(from_exec_error(&error, pending.admitted.settings.client_timeout))
         })?;
         // A statement that has changed nothing has no log entry.
         if result.profile.is_some() && proven && result.counters != Counters::default() {
@@ -141,12 +153,13 @@ impl ClientSession {
 
     /// Replays the stored result of a statement that already ran under the same key.
     fn repeated(&self, pending: &Pending, applied: &AppliedTransaction) -> Result<Running, Failure> {
-        let mut answers = super::repeated::answers(applied)?;
+        let mut stored_results = super::repeated::decode_results(applied)?;
         let digest = super::statement::digest(&pending.admitted);
         let client_key = pending.admitted.settings.client_key.as_deref();
-        let is_it = answers.len() == 1 && client_key.is_none_or(|_| answers[0].digest == digest);
-        match answers.pop() {
-            Some(answered) if is_it => Ok(pending.replayed(answered, applied.index)),
+        let is_target =
+            stored_results.len() == 1 && client_key.is_none_or(|_| stored_results[0].digest == digest);
+        match stored_results.pop() {
+            Some(answered) if is_target => Ok(pending.replayed(answered, applied.index)),
             _ => Err(failures::key_misused(client_key.unwrap_or_default())),
         }
     }

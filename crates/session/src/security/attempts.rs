@@ -20,10 +20,10 @@ use samyama_base::fair_queue::network_of;
 const FAILURES_MAX: u32 = 3;
 const PAUSE: Duration = Duration::from_secs(5);
 /// The maximum number of tracked (user, address) pairs. Locked-out pairs are evicted last.
-const GUESSERS_MAX: usize = 10_000;
+const TRACKED_KEYS_MAX: usize = 10_000;
 
 /// A user name, hashed to bound its size, and a client address. A hash of None covers all names.
-type Guesser = (Option<u64>, Option<IpAddr>);
+type AttemptKey = (Option<u64>, Option<IpAddr>);
 type SharedFailures = Arc<tokio::sync::Mutex<Failures>>;
 
 /// The failures since the last successful login.
@@ -44,8 +44,8 @@ impl Failures {
         self.last = Some(now);
     }
 
-    pub fn note(&mut self, was_right: bool, now: Instant) {
-        *self = if was_right {
+    pub fn record(&mut self, succeeded: bool, now: Instant) {
+        *self = if succeeded {
             Self::default()
         } else {
             Self { count: self.count.saturating_add(1), last: Some(now) }
@@ -56,7 +56,7 @@ impl Failures {
 /// Recent login failures on this node.
 #[derive(Default)]
 pub struct Attempts {
-    all: Mutex<HashMap<Guesser, SharedFailures>>,
+    all: Mutex<HashMap<AttemptKey, SharedFailures>>,
     names: RandomState,
     /// Held while hashing for an address whose last attempt failed.
     suspects: tokio::sync::Mutex<()>,
@@ -68,37 +68,37 @@ impl Attempts {
         self.entry((Some(self.names.hash_one(user)), network_of(address)))
     }
 
-    /// Runs `hashing` in the address's queue slot. `is_right` determines from its result whether the password
+    /// Runs `hashing` in the address's queue slot. `is_match` determines from its result whether the password
     /// matched.
     pub async fn in_turn<T>(
         &self,
         address: Option<SocketAddr>,
         hashing: impl Future<Output = T>,
-        is_right: fn(&T) -> bool,
+        is_match: fn(&T) -> bool,
     ) -> T {
         let mut failures = self.entry((None, network_of(address))).lock_owned().await;
         let _turn = if failures.count > 0 { Some(self.suspects.lock().await) } else { None };
-        failures.note(false, Instant::now());
+        failures.record(false, Instant::now());
         let result = hashing.await;
-        if is_right(&result) {
-            failures.note(true, Instant::now());
+        if is_match(&result) {
+            failures.record(true, Instant::now());
         }
         result
     }
 
-    fn entry(&self, guesser: Guesser) -> SharedFailures {
+    fn entry(&self, attempt_key: AttemptKey) -> SharedFailures {
         let mut all = self.all.lock();
-        if all.len() >= GUESSERS_MAX {
+        if all.len() >= TRACKED_KEYS_MAX {
             let now = Instant::now();
             let is_needed = |failures: &SharedFailures| {
                 failures.try_lock().map_or(true, |failures| !failures.may_try(now))
             };
             all.retain(|_, failures| is_needed(failures));
         }
-        if all.len() >= GUESSERS_MAX {
+        if all.len() >= TRACKED_KEYS_MAX {
             all.clear();
         }
-        Arc::clone(all.entry(guesser).or_default())
+        Arc::clone(all.entry(attempt_key).or_default())
     }
 }
 
@@ -111,25 +111,25 @@ mod tests {
         let (mut failures, now) = (Failures::default(), Instant::now());
         for _ in 0..FAILURES_MAX {
             assert!(failures.may_try(now));
-            failures.note(false, now);
+            failures.record(false, now);
         }
         assert!(!failures.may_try(now) && failures.may_try(now + PAUSE));
-        failures.note(false, now + PAUSE);
+        failures.record(false, now + PAUSE);
         assert!(!failures.may_try(now + PAUSE), "one more attempt for each pause");
-        failures.note(true, now + 2 * PAUSE);
+        failures.record(true, now + 2 * PAUSE);
         assert!(failures.may_try(now + 2 * PAUSE));
     }
 
     #[tokio::test]
-    async fn users_and_addresses_are_counted_apart() {
+    async fn users_and_addresses_are_counted_separately() {
         let attempts = Attempts::default();
         let of = |user: &str, address: &str| {
             attempts.of(&user.into(), address.parse().ok().map(|ip| SocketAddr::new(ip, 1)))
         };
         let now = Instant::now();
         for _ in 0..FAILURES_MAX {
-            of("ada", "10.0.0.1").lock().await.note(false, now);
-            of("ada", "2001:db8::1").lock().await.note(false, now);
+            of("ada", "10.0.0.1").lock().await.record(false, now);
+            of("ada", "2001:db8::1").lock().await.record(false, now);
         }
         let may_try = async |user, address| of(user, address).lock().await.may_try(now);
         assert!(!may_try("ada", "10.0.0.1").await && !may_try("ada", "::ffff:10.0.0.1").await);

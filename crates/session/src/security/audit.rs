@@ -114,7 +114,7 @@ pub struct Audit {
     /// The number of events in this interval.
     counts: Mutex<HashMap<EventSource, u64>>,
     /// Rate-limits rejection messages in the server log.
-    refusals: LogThrottle,
+    rejections: LogThrottle,
 }
 
 impl Audit {
@@ -127,18 +127,18 @@ impl Audit {
             node,
             file: if path.is_empty() { None } else { Some(AuditFile::open(path, bytes_max)?) },
             counts: Mutex::default(),
-            refusals: LogThrottle::default(),
+            rejections: LogThrottle::default(),
         })
     }
 
     /// Records an event, with details in `what`.
-    pub fn note(&self, event: Event, actor: Actor<'_>, what: &str) {
+    pub fn record(&self, event: Event, actor: Actor<'_>, what: &str) {
         if event == Event::Administration || self.count(event, actor) {
             self.write(event, actor, what, None);
         }
     }
 
-    pub fn note_change(&self, actor: Actor<'_>, change: &AuditedChange) {
+    pub fn record_change(&self, actor: Actor<'_>, change: &AuditedChange) {
         self.write(Event::AccountsChanged, actor, &change.statement, Some(change));
     }
 
@@ -187,8 +187,14 @@ impl Audit {
 
     fn write(&self, event: Event, actor: Actor<'_>, what: &str, change: Option<&AuditedChange>) {
         let (time_ms, what) = ((now_ns() / 1_000_000) as i64, truncated(what, TEXT_BYTES_MAX));
-        let line =
-            Line { time_ms, node: self.node, event, actor, what, change: change.map(|one| &one.fields) };
+        let line = Line {
+            time_ms,
+            node: self.node,
+            event,
+            actor,
+            what,
+            change: change.map(|change| &change.fields),
+        };
         let Some(file) = &self.file else { return self.to_log(&line) };
         // A line has only strings and numbers, so it can always be encoded.
         let mut encoded = serde_json::to_vec(&line).unwrap_or_default();
@@ -202,7 +208,7 @@ impl Audit {
         let change = change.map(ToString::to_string);
         let client = client.map(|client| client.to_string());
         let suppressed = match event {
-            Event::LogonFailed | Event::Forbidden => self.refusals.due(),
+            Event::LogonFailed | Event::Forbidden => self.rejections.due(),
             Event::LoggedOn => None,
             Event::AccountsChanged | Event::Administration => Some(0),
         };
@@ -228,20 +234,20 @@ mod tests {
 
     #[test]
     fn each_event_is_a_line_of_json_that_only_the_owner_can_read() {
-        let directory = tempfile::tempdir().expect("there is a temporary directory");
+        let directory = tempfile::tempdir().expect("create a temporary directory");
         let path = directory.path().join("audit.jsonl");
         for round in 1..=2 {
-            let audit = Audit::open(path.to_str().expect("it is a text"), 1 << 20, 7).expect("it opens");
-            audit.note(
+            let audit = Audit::open(path.to_str().expect("valid UTF-8"), 1 << 20, 7).expect("it opens");
+            audit.record(
                 Event::LogonFailed,
                 Actor::new("a\"da\n", "10.0.0.1:5".parse().ok()),
                 "wrong name or password",
             );
             wait_until_written(&audit);
-            let text = std::fs::read_to_string(&path).expect("it is there");
-            assert_eq!(text.lines().count(), round, "it is continued");
+            let text = std::fs::read_to_string(&path).expect("the file exists");
+            assert_eq!(text.lines().count(), round, "reopen the log");
             let line: serde_json::Value =
-                serde_json::from_str(text.lines().last().unwrap_or_default()).expect("it is JSON");
+                serde_json::from_str(text.lines().last().unwrap_or_default()).expect("valid JSON");
             assert_eq!(line["event"], "logon_failed");
             assert_eq!((&line["user"], &line["client"]), (&"a\"da\n".into(), &"10.0.0.1:5".into()));
             assert!(line["time_ms"].as_i64() > Some(1_700_000_000_000));
@@ -249,7 +255,7 @@ mod tests {
         #[cfg(unix)]
         {
             use std::os::unix::fs::PermissionsExt;
-            let mode = std::fs::metadata(&path).expect("it is there").permissions().mode();
+            let mode = std::fs::metadata(&path).expect("the file exists").permissions().mode();
             assert_eq!(mode & 0o777, 0o600);
         }
         let error = Audit::open("/nowhere/audit", 1 << 20, 7).err().expect("there is no such directory");
@@ -257,18 +263,18 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_is_counted_and_hides_nobody_else_and_a_full_file_is_rotated() {
-        let directory = tempfile::tempdir().expect("there is a temporary directory");
+    fn floods_are_limited_per_source_and_full_files_are_rotated() {
+        let directory = tempfile::tempdir().expect("create a temporary directory");
         let path = directory.path().join("audit");
-        let audit = Audit::open(path.to_str().expect("it is a text"), 1_000, 7).expect("it opens");
+        let audit = Audit::open(path.to_str().expect("valid UTF-8"), 1_000, 7).expect("it opens");
         for address in std::iter::repeat_n("10.0.0.1:5", 150).chain(["10.0.0.2:5"]) {
-            audit.note(Event::LogonFailed, Actor::new(&"é".repeat(9_000), address.parse().ok()), "wrong");
+            audit.record(Event::LogonFailed, Actor::new(&"é".repeat(9_000), address.parse().ok()), "wrong");
         }
         audit.end_interval();
-        audit.note(Event::LogonFailed, Actor::new("ada", "10.0.0.1:5".parse().ok()), "wrong");
+        audit.record(Event::LogonFailed, Actor::new("ada", "10.0.0.1:5".parse().ok()), "wrong");
         wait_until_written(&audit);
         let [new, old] =
-            ["", "1"].map(|end| std::fs::read_to_string(path.with_extension(end)).expect("it is there"));
+            ["", "1"].map(|end| std::fs::read_to_string(path.with_extension(end)).expect("the file exists"));
         assert_eq!((old.lines().count(), new.lines().count()), (100 + 1 + 1, 1));
         assert!(old.len() < 50_000 && old.contains("10.0.0.2") && old.contains("50 more"), "{old}");
     }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use samyama_raft::network::Rejections;
 
 /// The delay per recent failed connection from the same address.
-const WAIT_EACH: Duration = Duration::from_millis(2);
+const DELAY_PER_FAILURE: Duration = Duration::from_millis(2);
 const WAIT_MAX: Duration = Duration::from_millis(200);
 
 /// The addresses with recent failed connections.
@@ -15,13 +15,13 @@ pub struct ConnectionThrottle(Mutex<Rejections>);
 
 impl Default for ConnectionThrottle {
     fn default() -> Self {
-        Self(Mutex::new(Rejections::new(WAIT_EACH, WAIT_MAX)))
+        Self(Mutex::new(Rejections::new(DELAY_PER_FAILURE, WAIT_MAX)))
     }
 }
 
 impl ConnectionThrottle {
     /// Records a failed connection or wrong password.
-    pub fn note(&self, address: Option<SocketAddr>) {
+    pub fn record(&self, address: Option<SocketAddr>) {
         if let Some(address) = address {
             self.0.lock().record(address.ip(), Instant::now());
         }

@@ -10,7 +10,7 @@ use samyama_exec::{Authorization, ExecError, ExternalUser, SecurityContext};
 use samyama_graph::{Action, Graph, Privilege, Requirement, Resource, Rights, Segment};
 use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
-use super::Authority;
+use super::SecurityLease;
 use super::principal::Principal;
 use crate::failures;
 
@@ -22,7 +22,7 @@ pub struct Identity {
 
 #[derive(Clone)]
 struct Subject {
-    authority: Arc<Authority>,
+    lease: Arc<SecurityLease>,
     principal: Principal,
     /// Whether the session was forwarded by another member.
     is_forwarded: bool,
@@ -41,9 +41,9 @@ struct Decision {
 }
 
 impl Identity {
-    pub fn new(authority: &Arc<Authority>, principal: Principal, is_forwarded: bool) -> Self {
+    pub fn new(lease: &Arc<SecurityLease>, principal: Principal, is_forwarded: bool) -> Self {
         Self {
-            subject: Subject { authority: Arc::clone(authority), principal, is_forwarded },
+            subject: Subject { lease: Arc::clone(lease), principal, is_forwarded },
             last: Mutex::default(),
         }
     }
@@ -62,13 +62,13 @@ impl Identity {
     ///
     /// # Errors
     /// The token expired or the user was removed.
-    pub fn check_logon(&self) -> Result<(), Failure> {
+    pub fn check_login(&self) -> Result<(), Failure> {
         let Some(user) = self.principal().user().filter(|_| !self.is_forwarded()) else { return Ok(()) };
         self.subject.check_token()?;
-        if user.is_current(&self.subject.authority.catalog.load()) {
+        if user.is_current(&self.subject.lease.catalog.load()) {
             Ok(())
         } else {
-            Err(failures::user_gone(&user.name))
+            Err(failures::user_removed(&user.name))
         }
     }
 
@@ -84,7 +84,7 @@ impl Identity {
         self.subject.check_times()?;
         let mut last = self.last.lock();
         if let Some(known) = &*last
-            && known.catalog_version == self.subject.authority.catalog.load().version
+            && known.catalog_version == self.subject.lease.catalog.load().version
             && known.database == *database
             && known.impersonated.as_ref() == impersonated
         {
@@ -95,7 +95,7 @@ impl Identity {
             decision
                 .context
                 .demand(&Action::Access.into())
-                .map_err(|error| failures::of_execution(&error, false))?;
+                .map_err(|error| failures::from_exec_error(&error, false))?;
         }
         Ok(last.insert(Arc::new(decision)).security_context())
     }
@@ -124,11 +124,11 @@ impl Subject {
     /// Checks time-based expiry, which is independent of catalog changes.
     fn check_times(&self) -> Result<(), Failure> {
         self.check_token()?;
-        self.principal.user().map_or(Ok(()), |_| self.authority.check_lease())
+        self.principal.user().map_or(Ok(()), |_| self.lease.check_lease())
     }
 
     fn decide(&self, database: &Arc<str>, impersonated: Option<&Arc<str>>) -> Result<Decision, Failure> {
-        let catalog = self.authority.catalog.load();
+        let catalog = self.lease.catalog.load();
         Ok(Decision {
             context: self.context(&catalog, database, impersonated)?,
             subject: self.clone(),
@@ -148,21 +148,21 @@ impl Subject {
         let own = match &self.principal {
             Principal::Program => without_user(database),
             // A member that forwards anonymously has determined that authentication is not required.
-            Principal::Claimed(_) if self.is_forwarded || !self.authority.requires_logon(catalog) => {
+            Principal::Claimed(_) if self.is_forwarded || !self.lease.requires_login(catalog) => {
                 without_user(database)
             }
-            Principal::Claimed(_) | Principal::Nobody => return Err(failures::not_logged_on()),
-            Principal::User(user) => of_user(catalog, &user.name, user.external(), database)
+            Principal::Claimed(_) | Principal::Unauthenticated => return Err(failures::not_logged_in()),
+            Principal::User(user) => user_context(catalog, &user.name, user.external(), database)
                 .filter(|_| user.is_current(catalog))
-                .ok_or_else(|| failures::user_gone(&user.name))?,
+                .ok_or_else(|| failures::user_removed(&user.name))?,
         };
         let Some(other) = impersonated else { return Ok(own) };
         let requirement = Requirement { action: Action::Impersonate, name: Arc::clone(other) };
         let is_allowed = !own.must_change_password && own.demand(&requirement).is_ok();
-        let of_other = is_allowed.then(|| of_user(catalog, other, None, database)).flatten();
+        let impersonated_context = is_allowed.then(|| user_context(catalog, other, None, database)).flatten();
         // An unknown user gets the same error, which prevents user enumeration.
-        let of_other = of_other.ok_or_else(|| failures::cannot_impersonate(other))?;
-        Ok(SecurityContext { must_change_password: false, ..of_other })
+        let impersonated_context = impersonated_context.ok_or_else(|| failures::cannot_impersonate(other))?;
+        Ok(SecurityContext { must_change_password: false, ..impersonated_context })
     }
 }
 
@@ -193,7 +193,7 @@ impl Decision {
 impl Authorization for Decision {
     fn check(&self, head: Option<&Graph>) -> Result<(), ExecError> {
         self.subject.check_times().map_err(failures::as_error)?;
-        let applied = self.subject.authority.catalog.load();
+        let applied = self.subject.lease.catalog.load();
         let checked =
             match head.filter(|head| self.context.is_on_system && head.fingerprint() != applied.version) {
                 // A command must not follow the one that drops its user in the log.
@@ -223,7 +223,7 @@ pub fn may_access(catalog: &SystemCatalog, user: &SecurityContext, database: &st
 }
 
 /// Returns a user's security context for a database, or None if the user can no longer log in.
-fn of_user(
+fn user_context(
     catalog: &SystemCatalog,
     name: &Arc<str>,
     token: Option<&Arc<ExternalUser>>,

@@ -5,7 +5,7 @@
 //!
 //! # From a connection to a statement
 //!
-//! 1. LOGON and HTTP requests carry a password or a token. [`Security::log_on`] (`logon.rs`) verifies a
+//! 1. LOGON and HTTP requests carry a password or a token. [`Security::log_in`] (`login.rs`) verifies a
 //!    password against the stored hash, and `oidc` verifies a token. `passwords.rs` hashes on dedicated
 //!    threads, and `attempts.rs` and `connection_throttle.rs` rate-limit guessing. The result is a
 //!    [`Principal`](crate::security::principal::Principal).
@@ -15,7 +15,7 @@
 //! 3. `crate::admit` checks the plan's required privileges. `samyama_replica::engine` hides data that the
 //!    user may not read and rejects unauthorized writes.
 //! 4. The engine revalidates step 2 when the statement starts and at commit. No decision outlives this node's
-//!    lease on `system` (`authority.rs`).
+//!    lease on `system` (`lease.rs`).
 //!
 //! A forwarding member sends its client's authenticated identity, and the leader repeats steps 2 to 4 for
 //! that user. The leader trusts the member because peers authenticate each other.
@@ -25,18 +25,18 @@
 mod attempts;
 mod audit;
 mod audit_file;
-mod authority;
 mod connection_throttle;
 mod identity;
-mod logon;
+mod lease;
+mod login;
 mod oidc;
 mod passwords;
 pub mod principal;
 pub mod redaction;
 
 pub use self::audit::{Actor, Audit, AuditedChange, Event};
-pub use self::authority::Authority;
 pub use self::connection_throttle::ConnectionThrottle;
 pub use self::identity::{Identity, may_access};
-pub use self::logon::{CATCH_UP_TIMEOUT, FORWARDED, LogonOrigin, Security};
+pub use self::lease::SecurityLease;
+pub use self::login::{CATCH_UP_TIMEOUT, FORWARDED, LoginOrigin, Security};
 pub use self::passwords::{HashingFailed, Passwords};

@@ -30,9 +30,9 @@ const PASSES_MAX: u32 = 10;
 const SALT_BYTES: usize = 16;
 const HASH_BYTES: usize = 32;
 /// How long a verified password is cached.
-const REMEMBERED_FOR: Duration = Duration::from_secs(60);
+const CACHE_TTL: Duration = Duration::from_secs(60);
 /// The capacity of the password cache.
-const REMEMBERED_MAX: usize = 10_000;
+const CACHE_ENTRIES_MAX: usize = 10_000;
 /// The nice value of the threads. With 3, such a thread gets half the time of a normal one when all cores are
 /// busy. With a much lower priority, the long reads of one user would delay a login by many seconds.
 #[cfg(target_os = "linux")]
@@ -108,7 +108,7 @@ fn verify_now(password: &str, stored: Option<&str>) -> bool {
     });
     let Ok(found) = compute(password.as_bytes(), &salt, &[], costs, hash.len()) else { return false };
     // Compare in constant time.
-    let differences = found.iter().zip(&hash).fold(0, |sum, (one, other)| sum | (one ^ other));
+    let differences = found.iter().zip(&hash).fold(0, |sum, (a, b)| sum | (a ^ b));
     is_known && differences == 0
 }
 
@@ -117,11 +117,11 @@ type HashJob = Box<dyn FnOnce() + Send>;
 /// Hashes and checks passwords for all sessions of a node.
 pub struct Passwords {
     work: mpsc::Sender<HashJob>,
-    /// The key of the hashes in `remembered`.
+    /// The key of the hashes in `cached`.
     key: [u8; 32],
     /// Cache expiry times, keyed by a hash of the password and the stored hash. A password change replaces
     /// the stored hash and so invalidates the entry.
-    remembered: Mutex<HashMap<Vec<u8>, Instant>>,
+    cached: Mutex<HashMap<Vec<u8>, Instant>>,
 }
 
 /// A hash could not be computed, because the thread has ended or there is no memory.
@@ -146,7 +146,7 @@ impl Passwords {
                 }
             })?;
         }
-        Ok(Arc::new(Self { work, key: rand::rng().random(), remembered: Mutex::default() }))
+        Ok(Arc::new(Self { work, key: rand::rng().random(), cached: Mutex::default() }))
     }
 
     /// Runs `work` on one of the threads. Returns None if the thread has ended.
@@ -175,9 +175,9 @@ impl Passwords {
     }
 
     /// Returns whether the password was recently verified against this hash. Takes a few microseconds.
-    pub fn is_remembered(&self, password: &str, stored: &str) -> bool {
+    pub fn is_cached(&self, password: &str, stored: &str) -> bool {
         let Some(cache_key) = self.cache_key(password, stored) else { return false };
-        self.remembered.lock().get(&cache_key).is_some_and(|until| Instant::now() < *until)
+        self.cached.lock().get(&cache_key).is_some_and(|until| Instant::now() < *until)
     }
 
     /// Returns whether the password matches the stored hash. Always false for None.
@@ -186,19 +186,19 @@ impl Passwords {
     /// than a client waits, and that client would otherwise never get in.
     pub async fn verify(self: &Arc<Self>, password: &Arc<str>, stored: Option<&Arc<str>>) -> bool {
         let (this, password, stored) = (Arc::clone(self), Arc::clone(password), stored.cloned());
-        self.run(move || this.check_and_remember(&password, stored.as_deref())).await.unwrap_or(false)
+        self.run(move || this.verify_and_cache(&password, stored.as_deref())).await.unwrap_or(false)
     }
 
-    fn check_and_remember(&self, password: &str, stored: Option<&str>) -> bool {
+    fn verify_and_cache(&self, password: &str, stored: Option<&str>) -> bool {
         let matches = verify_now(password, stored);
         if matches && let Some(cache_key) = stored.and_then(|stored| self.cache_key(password, stored)) {
             let now = Instant::now();
-            let mut remembered = self.remembered.lock();
-            if remembered.len() >= REMEMBERED_MAX {
-                remembered.retain(|_, until| now < *until);
+            let mut cached = self.cached.lock();
+            if cached.len() >= CACHE_ENTRIES_MAX {
+                cached.retain(|_, until| now < *until);
             }
-            if remembered.len() < REMEMBERED_MAX {
-                remembered.insert(cache_key, now + REMEMBERED_FOR);
+            if cached.len() < CACHE_ENTRIES_MAX {
+                cached.insert(cache_key, now + CACHE_TTL);
             }
         }
         matches
@@ -226,24 +226,24 @@ mod tests {
     async fn a_password_matches_its_own_hash_only() {
         let passwords = Passwords::start().expect("threads start");
         let (right, wrong): (Arc<str>, Arc<str>) = ("correct horse".into(), "correct horsf".into());
-        let stored = passwords.hash(&right).await.expect("there is memory");
+        let stored = passwords.hash(&right).await.expect("hashing succeeds");
         assert!(stored.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{stored}");
-        assert_ne!(stored, passwords.hash(&right).await.expect("there is memory"), "salts are random");
-        assert!(!passwords.verify(&wrong, Some(&stored)).await && !passwords.is_remembered(&right, &stored));
-        assert!(passwords.verify(&right, Some(&stored)).await && passwords.is_remembered(&right, &stored));
-        assert!(!passwords.is_remembered(&wrong, &stored));
+        assert_ne!(stored, passwords.hash(&right).await.expect("hashing succeeds"), "salts are random");
+        assert!(!passwords.verify(&wrong, Some(&stored)).await && !passwords.is_cached(&right, &stored));
+        assert!(passwords.verify(&right, Some(&stored)).await && passwords.is_cached(&right, &stored));
+        assert!(!passwords.is_cached(&wrong, &stored));
         assert!(!passwords.verify(&right, None).await);
         // This would succeed if the placeholder for a missing hash were compared.
         assert!(!passwords.verify(&right, Some(&"no hash".into())).await);
     }
 
     #[tokio::test]
-    async fn a_client_that_never_waits_long_enough_gets_in_at_last() {
+    async fn an_impatient_client_eventually_logs_in() {
         let passwords = Passwords::start().expect("threads start");
         let right: Arc<str> = "correct horse".into();
-        let stored = passwords.hash(&right).await.expect("there is memory");
+        let stored = passwords.hash(&right).await.expect("hashing succeeds");
         let until = Instant::now() + Duration::from_secs(60);
-        while !passwords.is_remembered(&right, &stored) {
+        while !passwords.is_cached(&right, &stored) {
             assert!(Instant::now() < until, "every finished check was thrown away");
             drop(
                 tokio::time::timeout(Duration::from_millis(2), passwords.verify(&right, Some(&stored))).await,

@@ -12,18 +12,18 @@ use serde::{Deserialize, Serialize};
 pub enum Principal {
     /// Not logged in.
     #[default]
-    Nobody,
+    Unauthenticated,
     /// The embedding application, which has all privileges.
     Program,
     /// A client accepted while authentication is disabled. The name is unverified and may be empty.
     Claimed(Arc<str>),
     /// A user authenticated by this node or a forwarding member.
-    User(Arc<Logon>),
+    User(Arc<Login>),
 }
 
 /// An identity established by a password or token.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Logon {
+pub struct Login {
     pub name: Arc<str>,
     /// The user id and session epoch at login. None for a user known only to the identity provider.
     account: Option<(Arc<str>, u64)>,
@@ -37,7 +37,7 @@ pub struct TokenClaims {
     pub until_ns: i128,
 }
 
-impl Logon {
+impl Login {
     pub fn new(catalog: &SystemCatalog, name: Arc<str>, token: Option<TokenClaims>) -> Self {
         let account = catalog.users.get(&name).map(|user| (Arc::clone(&user.id), user.session_epoch));
         Self { name, account, token }
@@ -67,7 +67,7 @@ impl Principal {
     /// Returns the name of the client, which may be empty.
     pub fn name(&self) -> &str {
         match self {
-            Principal::Nobody | Principal::Program => "",
+            Principal::Unauthenticated | Principal::Program => "",
             Principal::Claimed(name) => name,
             Principal::User(user) => &user.name,
         }
@@ -80,7 +80,7 @@ impl Principal {
         Some(catalog.rights_or_empty(&user.name, user.external().map(Arc::as_ref), SYSTEM))
     }
 
-    pub fn user(&self) -> Option<&Logon> {
+    pub fn user(&self) -> Option<&Login> {
         if let Principal::User(user) = self { Some(user) } else { None }
     }
 }

@@ -9,21 +9,21 @@ const TEXT_BYTES_MAX: usize = 2_000;
 
 /// Redacts an admitted statement. A command's own password is already masked, but a string or comment may
 /// contain another command.
-pub fn of_admitted(query: &str) -> String {
+pub fn redact_admitted(query: &str) -> String {
     let beginning = &query[..query.floor_char_boundary(TEXT_BYTES_MAX)];
     let secret = [password_position(beginning), url_password_position(query)].into_iter().flatten().min();
     let shown = &beginning[..secret.unwrap_or(usize::MAX).min(beginning.len())];
     if shown.len() < query.len() { format!("{shown}…") } else { shown.into() }
 }
 
-/// Returns as much of a statement as [`of_admitted`] can show, so that an idle transaction does not retain a
+/// Returns as much of a statement as [`redact_admitted`] can show, so that an idle transaction does not retain a
 /// long query.
 pub fn retained(query: &Arc<str>) -> Arc<str> {
-    if query.len() <= TEXT_BYTES_MAX { Arc::clone(query) } else { of_admitted(query).into() }
+    if query.len() <= TEXT_BYTES_MAX { Arc::clone(query) } else { redact_admitted(query).into() }
 }
 
 /// Redacts a rejected statement to its first word. After a typo, anything else could be a password.
-pub fn of_refused(query: &str) -> String {
+pub fn redact_rejected(query: &str) -> String {
     let first =
         query.split_whitespace().next().filter(|word| word.len() < query.trim().len()).unwrap_or_default();
     let word: String = first.chars().take_while(char::is_ascii_alphabetic).take(12).collect();
@@ -35,8 +35,8 @@ fn url_password_position(text: &str) -> Option<usize> {
     let beginning = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
     beginning.match_indices("://").find_map(|(at, separator)| {
         let start = at + separator.len();
-        let authority = text[start..].split(['/', ' ']).next()?;
-        let (credentials, _) = authority.rsplit_once('@')?;
+        let lease = text[start..].split(['/', ' ']).next()?;
+        let (credentials, _) = lease.rsplit_once('@')?;
         Some(start + credentials.find(':').map_or(0, |colon| colon + 1))
     })
 }

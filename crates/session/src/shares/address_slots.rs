@@ -45,9 +45,9 @@ impl SlotsByAddress {
     }
 
     fn remove(&mut self, address: Option<IpAddr>, number: u64) -> Option<Arc<Notify>> {
-        let of_address = self.open.get_mut(&address)?;
-        let closing = of_address.remove(&number)?;
-        if of_address.is_empty() {
+        let address_slots = self.open.get_mut(&address)?;
+        let closing = address_slots.remove(&number)?;
+        if address_slots.is_empty() {
             self.open.remove(&address);
         }
         self.count -= 1;

@@ -16,15 +16,15 @@ use super::isolation::ClientClass;
 use super::memory::TenantMemory;
 use super::quota::{Permit, Quota};
 use super::tenant::Tenant;
-use crate::limits::LOGON_RESERVE;
+use crate::limits::LOGIN_RESERVE;
 
 #[derive(Default)]
 pub struct ConnectionMetrics {
     pub open: AtomicU64,
     /// The connection limit.
-    pub most: AtomicU64,
+    pub max_count: AtomicU64,
     pub accepted: AtomicU64,
-    pub refused: AtomicU64,
+    pub rejected: AtomicU64,
     /// Connections that other members have opened for their clients.
     pub forwarded_in: AtomicU64,
 }
@@ -32,11 +32,11 @@ pub struct ConnectionMetrics {
 pub struct Connections {
     shares: Arc<Shares>,
     metrics: Arc<ConnectionMetrics>,
-    logging_on: Arc<AddressSlots>,
-    logged_on: Arc<Quota>,
+    unauthenticated: Arc<AddressSlots>,
+    logged_in: Arc<Quota>,
     /// Describes what limits the number of connections.
-    why_full: &'static str,
-    refusals: LogThrottle,
+    limit_reason: &'static str,
+    rejections: LogThrottle,
 }
 
 /// A connection. Dropping it releases its resources.
@@ -58,25 +58,25 @@ impl Connections {
         shares: &Arc<Shares>,
         metrics: &Arc<ConnectionMetrics>,
         capacity: u64,
-        why_full: &'static str,
+        limit_reason: &'static str,
     ) -> Arc<Self> {
-        metrics.most.store(capacity, Ordering::Relaxed);
+        metrics.max_count.store(capacity, Ordering::Relaxed);
         Arc::new(Self {
             shares: Arc::clone(shares),
             metrics: Arc::clone(metrics),
-            logging_on: Arc::default(),
-            logged_on: Quota::new(capacity),
-            why_full,
-            refusals: LogThrottle::default(),
+            unauthenticated: Arc::default(),
+            logged_in: Quota::new(capacity),
+            limit_reason,
+            rejections: LogThrottle::default(),
         })
     }
 
     pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>) -> Arc<ClientConnection> {
         self.metrics.open.fetch_add(1, Ordering::Relaxed);
-        let free = self.logged_on.capacity.saturating_sub(self.logged_on.used());
-        let slot = self.logging_on.arrive(peer, free.saturating_add(LOGON_RESERVE));
+        let free = self.logged_in.capacity.saturating_sub(self.logged_in.used());
+        let slot = self.unauthenticated.arrive(peer, free.saturating_add(LOGIN_RESERVE));
         if slot.has_evicted {
-            self.note_refusal(self.why_full);
+            self.record_rejection(self.limit_reason);
         }
         let memory = TenantMemory::new(&self.shares, &Arc::default());
         Arc::new(ClientConnection {
@@ -91,20 +91,20 @@ impl Connections {
         })
     }
 
-    fn note_refusal(&self, why: &str) {
-        self.metrics.refused.fetch_add(1, Ordering::Relaxed);
-        if let Some(suppressed) = self.refusals.due() {
-            tracing::warn!(suppressed, "a connection was rejected: {why}");
+    fn record_rejection(&self, reason: &str) {
+        self.metrics.rejected.fetch_add(1, Ordering::Relaxed);
+        if let Some(suppressed) = self.rejections.due() {
+            tracing::warn!(suppressed, "a connection was rejected: {reason}");
         }
     }
 
-    fn refusal(&self, tenant: &Tenant) -> Failure {
-        let why = format!("{}.{}", self.why_full, tenant.describe_shares().unwrap_or_default());
-        self.note_refusal(&why);
+    fn rejection(&self, tenant: &Tenant) -> Failure {
+        let reason = format!("{}.{}", self.limit_reason, tenant.describe_shares().unwrap_or_default());
+        self.record_rejection(&reason);
         Failure::new(
             codes::NO_THREADS_AVAILABLE,
             gql::LIMIT_REACHED,
-            format!("Too many connections: {why} Close some, or use another node."),
+            format!("Too many connections: {reason} Close some, or use another node."),
         )
     }
 }
@@ -161,14 +161,14 @@ impl ClientConnection {
         let mut held = self.held.lock();
         held.permit = None;
         held.permit =
-            Some(self.all.logged_on.try_acquire(tenant, 1).ok_or_else(|| self.all.refusal(tenant))?);
+            Some(self.all.logged_in.try_acquire(tenant, 1).ok_or_else(|| self.all.rejection(tenant))?);
         held.is_revoked = is_revoked;
         self.slot.release();
         let memory = TenantMemory::new(&self.all.shares, tenant);
         if held.received_bytes > 0 && !memory.take(held.received_bytes) {
             return Err(Failure::out_of_memory());
         }
-        std::mem::replace(&mut held.memory, memory).give_back(held.received_bytes);
+        std::mem::replace(&mut held.memory, memory).release(held.received_bytes);
         Ok(())
     }
 }
@@ -177,9 +177,9 @@ impl ReceiveMemory for ClientConnection {
     fn hold(&self, bytes: usize) -> bool {
         let mut held = self.held.lock();
         if bytes <= held.received_bytes {
-            held.memory.give_back(held.received_bytes - bytes);
+            held.memory.release(held.received_bytes - bytes);
         } else if !held.memory.take(bytes - held.received_bytes) {
-            self.all.shares.memory.note_refusal();
+            self.all.shares.memory.record_rejection();
             return false;
         }
         held.received_bytes = bytes;

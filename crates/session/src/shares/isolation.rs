@@ -157,10 +157,10 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_secs(60);
 
     fn becomes(isolation: &Isolation, is_active: bool) -> bool {
-        (0..PATIENCE.as_millis()).any(|_| {
+        (0..TIMEOUT.as_millis()).any(|_| {
             std::thread::sleep(Duration::from_millis(1));
             isolation.is_active.load(Ordering::Relaxed) == is_active
         })
@@ -187,9 +187,9 @@ mod tests {
         assert!(becomes(&isolation, true));
         releases.extend([ClientClass::Ordinary; 8].map(spawn));
         drop(spawn(ClientClass::Administrator));
-        assert_eq!(finishes.recv_timeout(PATIENCE), Ok(ClientClass::Administrator));
+        assert_eq!(finishes.recv_timeout(TIMEOUT), Ok(ClientClass::Administrator));
         drop(releases);
-        assert!((0..9).all(|_| finishes.recv_timeout(PATIENCE).is_ok()));
+        assert!((0..9).all(|_| finishes.recv_timeout(TIMEOUT).is_ok()));
         assert!(becomes(&isolation, false));
     }
 }

@@ -174,12 +174,12 @@ impl TenantMemory {
     fn may_pass_threshold(&self, Growth { graph, statement_bytes, .. }: Growth<'_>) -> bool {
         let Shares { memory, memory_usage, .. } = &*self.shares;
         let excess = (statement_bytes as u64).saturating_sub_signed(memory.headroom());
-        let of_others = self.tenant.user.as_ref().map_or(0, |_| {
+        let other_users_bytes = self.tenant.user.as_ref().map_or(0, |_| {
             let usage = memory_usage.lock();
             usage.total - usage.of(&self.tenant)[0]
         });
-        excess < of_others + self.reserve_for(graph.size_bytes() + graph.index_bytes())
-            && memory.figures().used_bytes + (statement_bytes as u64) < memory.bytes_max
+        excess < other_users_bytes + self.reserve_for(graph.size_bytes() + graph.index_bytes())
+            && memory.stats().used_bytes + (statement_bytes as u64) < memory.bytes_max
     }
 
     /// Returns the limit that the graph would exceed, if any.
@@ -224,7 +224,7 @@ impl SharedMemory for TenantMemory {
         }
         if memory_usage
             .lock()
-            .of_administrator(&self.tenant)
+            .administrator_usage(&self.tenant)
             .is_some_and(|held| held <= ADMINISTRATOR_RESERVE_BYTES)
         {
             memory.overdraw(bytes);
@@ -239,24 +239,24 @@ impl SharedMemory for TenantMemory {
         self.shares.memory_usage.lock().add(&self.tenant, bytes as u64);
     }
 
-    fn give_back(&self, bytes: usize) {
-        self.shares.memory.give_back(bytes);
+    fn release(&self, bytes: usize) {
+        self.shares.memory.release(bytes);
         self.shares.memory_usage.lock().remove(&self.tenant, bytes as u64);
     }
 
     fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError> {
         let memory = &self.shares.memory;
-        let refusal = || ExecError::graph_may_not_grow(memory.bytes_max, growth.next_bytes);
+        let rejection = || ExecError::graph_may_not_grow(memory.bytes_max, growth.next_bytes);
         if !memory.may_grow(growth.statement_bytes) && !self.may_pass_threshold(growth) {
-            memory.note_growth_refusal();
-            return Err(refusal());
+            memory.record_growth_rejection();
+            return Err(rejection());
         }
         let Some(limit) = self.exceeded_size_limit(growth) else { return Ok(()) };
         let message = format!(
             "The graph cannot grow: this database is limited to {limit}. The statement had no effect. \
              Delete data, or ask the operator for a larger share."
         );
-        Err(ExecError { message, ..refusal() })
+        Err(ExecError { message, ..rejection() })
     }
 
     fn may_overwrite(&self, graph: &Graph) -> bool {
@@ -274,7 +274,7 @@ impl SharedMemory for TenantMemory {
     }
 
     fn rejection(&self) -> ExecError {
-        self.shares.memory.note_refusal();
+        self.shares.memory.record_rejection();
         let mut error = ExecError::shared_memory_exhausted(self.shares.memory.bytes_max);
         error.message.extend(self.tenant.describe_shares());
         error

@@ -86,7 +86,7 @@ impl Processor {
     }
 
     /// Records a user's activity. Returns whether another user is also active.
-    fn note_activity(&self, clock: &Arc<UserClock>, now: Instant) -> bool {
+    fn record_activity(&self, clock: &Arc<UserClock>, now: Instant) -> bool {
         let now_ms = now.duration_since(self.began).as_millis() as u64;
         if now_ms >= clock.active_at_ms.load(Ordering::Relaxed) + ACTIVITY_INTERVAL_MS {
             clock.active_at_ms.store(now_ms, Ordering::Relaxed);
@@ -141,7 +141,7 @@ impl TenantScheduler {
     /// Records activity. Returns the current time if the user is being throttled.
     fn limited_now(&self) -> Option<Instant> {
         let (clock, now) = (self.clock.as_ref()?, Instant::now());
-        (self.shares.processor.note_activity(clock, now) && self.percent < 100).then_some(now)
+        (self.shares.processor.record_activity(clock, now) && self.percent < 100).then_some(now)
     }
 
     /// Charges the time of this thread since `CHARGED`. Returns how far the user's clock is ahead.

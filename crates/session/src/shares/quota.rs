@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn each_user_and_database_leaves_something_and_an_administrator_has_a_reserve() {
+    fn shares_leave_capacity_and_administrators_have_a_reserve() {
         let quota = Quota::new(1_000);
         let held = [("ada", "a"), ("bob", "a"), ("eve", "a"), ("eve", "b"), ("root", "a")]
             .map(|(user, database)| take_all(&quota, user, database));
@@ -124,17 +124,17 @@ mod tests {
     }
 
     #[test]
-    fn who_holds_least_is_served_first_and_who_gives_up_holds_nothing() {
+    fn lowest_usage_is_served_first_and_cancelled_waiters_hold_nothing() {
         let (quota, ada, bob) = (Quota::new(3), tenant("ada", "a"), tenant("bob", "b"));
         let mut held = take_all(&quota, "ada", "a");
         let mut waiting = [&ada, &bob, &bob].map(|tenant| Box::pin(quota.acquire(tenant)));
-        assert!(waiting.iter_mut().all(|one| one.now_or_never().is_none()));
+        assert!(waiting.iter_mut().all(|waiter| waiter.now_or_never().is_none()));
         let [mut first, second, third] = waiting;
         held.pop();
         drop(second);
-        let of_bob = third.now_or_never().expect("bob overtakes ada");
+        let bob_permit = third.now_or_never().expect("bob overtakes ada");
         assert!(first.as_mut().now_or_never().is_none());
-        drop(of_bob);
+        drop(bob_permit);
         assert!(first.now_or_never().is_some());
         assert_eq!(quota.used(), 2);
     }

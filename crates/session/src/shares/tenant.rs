@@ -42,7 +42,7 @@ impl Tenant {
     pub fn describe_shares(&self) -> Option<String> {
         let describe = |(kind, holder): (&str, Option<&Holder>)| {
             let Holder { name, percent } =
-                holder.filter(|one| one.percent < 100 && !self.is_administrator)?;
+                holder.filter(|holder| holder.percent < 100 && !self.is_administrator)?;
             Some(format!("{percent} % for the {kind} `{name}`"))
         };
         let shares: Vec<_> =
@@ -72,7 +72,7 @@ impl Usage {
     }
 
     /// Returns what an administrator holds, or None for another user. Without authentication, all clients are one administrator.
-    pub fn of_administrator(&self, tenant: &Tenant) -> Option<u64> {
+    pub fn administrator_usage(&self, tenant: &Tenant) -> Option<u64> {
         if tenant.user.is_none() {
             Some(self.total)
         } else {

@@ -6,7 +6,7 @@ use std::path::{Component, Path, PathBuf};
 
 use samyama_exec::ExecError;
 
-use super::{percent_decoded, refused, unreadable};
+use super::{percent_decoded, rejected, unreadable};
 
 /// The files under one directory. None disables file access.
 pub struct Files {
@@ -29,34 +29,34 @@ impl Files {
             None => url,
             Some("file") => url.get("file://".len()..).unwrap_or_default(),
             Some(other) => {
-                return Err(refused(format!(
+                return Err(rejected(format!(
                     "LOAD CSV reads file://, http:// and https://; {other}:// is not supported"
                 )));
             }
         };
         let Some(directory) = &self.directory else {
-            return Err(refused(
+            return Err(rejected(
                 "LOAD CSV is disabled: set load.csv_directory to the directory whose files queries may read"
                     .into(),
             ));
         };
         let decoded = percent_decoded(path).ok_or_else(|| {
-            refused(format!("`{url}` is not a valid URL: its percent-encoding is not valid UTF-8"))
+            rejected(format!("`{url}` is not a valid URL: its percent-encoding is not valid UTF-8"))
         })?;
         let relative = Path::new(decoded.trim_start_matches('/'));
         if relative.components().any(|part| !matches!(part, Component::Normal(_) | Component::CurDir)) {
-            return Err(refused(format!("`{url}` is outside load.csv_directory")));
+            return Err(rejected(format!("`{url}` is outside load.csv_directory")));
         }
         let unreadable = |error: std::io::Error| unreadable(url, error);
         // A symbolic link may point outside the directory, so check the resolved path.
         let root = directory.canonicalize().map_err(unreadable)?;
         let found = root.join(relative).canonicalize().map_err(unreadable)?;
         if !found.starts_with(&root) {
-            return Err(refused(format!("`{url}` is outside load.csv_directory")));
+            return Err(rejected(format!("`{url}` is outside load.csv_directory")));
         }
         let file = File::open(&found).map_err(unreadable)?;
         if !file.metadata().map_err(unreadable)?.is_file() {
-            return Err(refused(format!("`{url}` is not a file")));
+            return Err(rejected(format!("`{url}` is not a file")));
         }
         Ok(Box::new(file))
     }
@@ -86,8 +86,8 @@ mod tests {
         assert_eq!(text(&files, "deep/a b.csv").as_deref(), Ok("1,2"));
         for url in ["../secret.csv", "file:///deep/../../secret.csv", "file:///%2e%2e/secret.csv", "link.csv"]
         {
-            let refused = text(&files, url).expect_err("it lies outside");
-            assert!(refused.contains("is outside"), "{url}: {refused}");
+            let rejected = text(&files, url).expect_err("outside the directory");
+            assert!(rejected.contains("is outside"), "{url}: {rejected}");
         }
         assert!(text(&files, "ftp://h/a.csv").expect_err("a scheme").contains("ftp:// is not supported"));
         assert!(text(&files, "deep").expect_err("a directory").contains("is not a file"));

@@ -61,15 +61,15 @@ impl FileSource for Sources {
     }
 }
 
-fn refused(message: String) -> ExecError {
+fn rejected(message: String) -> ExecError {
     ExecError {
         code: codes::EXTERNAL_RESOURCE_FAILED,
         ..ExecError::argument_error("InvalidArgumentValue", message)
     }
 }
 
-fn unreadable(url: &str, why: impl Display) -> ExecError {
-    refused(format!("Cannot read `{url}`: {why}"))
+fn unreadable(url: &str, reason: impl Display) -> ExecError {
+    rejected(format!("Cannot read `{url}`: {reason}"))
 }
 
 /// Decodes the escapes of a path. Returns None if one of them is invalid, or if the result is not UTF-8.

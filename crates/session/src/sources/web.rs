@@ -13,7 +13,7 @@ use ureq::http::{Response, StatusCode, Uri, header};
 use ureq::tls::{RootCerts, TlsConfig};
 use ureq::{Agent, Body, BodyReader};
 
-use super::{percent_decoded, refused, unreadable};
+use super::{percent_decoded, rejected, unreadable};
 use crate::limits::CSV_REDIRECTS_MAX;
 
 pub struct Web {
@@ -92,7 +92,8 @@ impl Web {
     /// The allowlist contains an invalid URL.
     pub fn new(load: &Load) -> Result<Self, ConfigError> {
         let address = |text: &String| {
-            Address::of(text).map_err(|why| ConfigError(format!("load.csv_web_allowed: `{text}`: {why}")))
+            Address::of(text)
+                .map_err(|reason| ConfigError(format!("load.csv_web_allowed: `{text}`: {reason}")))
         };
         Ok(Self {
             allowed: load.csv_web_allowed.iter().map(address).collect::<Result<_, _>>()?,
@@ -132,16 +133,16 @@ impl Web {
     /// The URL is not allowed.
     pub fn admit(&self, url: &str, at: &str) -> Result<(), ExecError> {
         if self.allowed.is_empty() {
-            return Err(refused(format!(
+            return Err(rejected(format!(
                 "LOAD CSV downloads are disabled: `{url}` is not in load.csv_web_allowed, which is empty"
             )));
         }
-        let address = Address::of(at).map_err(|why| refused(format!("Cannot read `{at}`: {why}")))?;
+        let address = Address::of(at).map_err(|reason| rejected(format!("Cannot read `{at}`: {reason}")))?;
         if self.allowed.iter().any(|allowed| allowed.covers(&address)) {
             return Ok(());
         }
         let led = if url == at { String::new() } else { format!(" (`{url}` was redirected there)") };
-        Err(refused(format!("`{at}` does not match a prefix in load.csv_web_allowed{led}")))
+        Err(rejected(format!("`{at}` does not match a prefix in load.csv_web_allowed{led}")))
     }
 
     fn body(&self, url: &str, response: Response<Body>) -> Result<Box<dyn Read + Send>, ExecError> {
@@ -234,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_covers_itself_and_what_is_below() {
+    fn a_url_covers_itself_and_its_subpaths() {
         for url in [
             "https://data.example/exports/",
             "https://data.example/exports/a.csv",
@@ -269,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn where_a_redirect_leads() {
+    fn redirect_targets_are_resolved() {
         let from = "http://h:8000/a/b.csv?x=1";
         for (location, expected) in [
             ("https://other/c.csv#top", Some("https://other/c.csv")),

@@ -9,9 +9,9 @@ use std::convert::Infallible;
 
 use samyama_graph::{Draft, Graph, NodeId, RelationshipId, View};
 use samyama_replica::history::changes::{self, ChangedEntity, State};
-use samyama_replica::history::past::{PastError, graph_before};
 use samyama_replica::history::record::Record;
 use samyama_replica::history::segment::{HistorySegment, Position};
+use samyama_replica::history::time_travel::{TimeTravelError, graph_before};
 use samyama_replica::history::{History, run};
 
 use super::{Event, Invariant};
@@ -48,7 +48,7 @@ impl Invariant for OneHistory {
 impl OneHistory {
     fn check(&mut self, view: &View, history: &History, is_installed: bool) -> Result<(), String> {
         let last = view.transaction_number();
-        if !history.last().is_of(view) {
+        if !history.last().matches_graph(view) {
             return Err(format!("its graph is at transaction {last}, its history at {:?}", history.last()));
         }
         self.follow(view, history)?;
@@ -66,9 +66,11 @@ impl OneHistory {
         let segments = history.segments_after(from, usize::MAX).ok_or("its history has a gap")?;
         segments.iter().flat_map(HistorySegment::records).try_for_each(|record| self.compare(&record))?;
         match graph_before(view, &segments, |_, _| Ok::<_, Infallible>(())) {
-            Ok(past) if self.known.get(&from).is_none_or(|(position, _)| position.is_of(&past)) => Ok(()),
+            Ok(past) if self.known.get(&from).is_none_or(|(position, _)| position.matches_graph(&past)) => {
+                Ok(())
+            }
             Ok(_) => Err(format!("the historical graph differs at transaction {from}")),
-            Err(PastError::TooLarge(_)) => Ok(()),
+            Err(TimeTravelError::TooLarge(_)) => Ok(()),
             Err(error) => Err(format!("{error:?}")),
         }
     }

@@ -55,7 +55,7 @@ impl Host for SimHost {
         drop(process::spawn(task));
     }
 
-    fn give_way(&self) -> Boxed<()> {
+    fn yield_now(&self) -> Boxed<()> {
         let mut gave_way = false;
         Box::pin(std::future::poll_fn(move |context| {
             if std::mem::replace(&mut gave_way, true) {

@@ -39,7 +39,7 @@ pub struct SimProcess {
     pub world: Arc<World>,
     pub drive: Arc<Drive>,
     /// The probability that a task which could run lets the others run first.
-    give_way: f64,
+    yield_probability: f64,
     /// The rate of the node's lease clock.
     pub clock_rate: f64,
     is_dead: AtomicBool,
@@ -93,7 +93,7 @@ impl SimProcess {
         number: u32,
         world: Arc<World>,
         drive: Arc<Drive>,
-        give_way: f64,
+        yield_probability: f64,
         clock_rate: f64,
     ) -> Arc<SimProcess> {
         Arc::new(SimProcess {
@@ -101,7 +101,7 @@ impl SimProcess {
             number,
             world,
             drive,
-            give_way,
+            yield_probability,
             clock_rate,
             is_dead: AtomicBool::new(false),
             is_doomed: AtomicBool::new(false),
@@ -161,7 +161,7 @@ impl SimProcess {
             state.tasks.insert(id, Arc::clone(&slot));
             id
         };
-        drop(SimRuntime::spawn(Guarded { process: Arc::clone(self), slot, id, gave_way: false }));
+        drop(SimRuntime::spawn(Guarded { process: Arc::clone(self), slot, id, has_yielded: false }));
     }
 
     /// Ends the process. All its tasks are dropped wherever they are.
@@ -211,7 +211,7 @@ struct Guarded {
     process: Arc<SimProcess>,
     slot: Arc<Slot>,
     id: u64,
-    gave_way: bool,
+    has_yielded: bool,
 }
 
 impl Future for Guarded {
@@ -229,12 +229,12 @@ impl Future for Guarded {
                 return Poll::Pending;
             }
         }
-        if !self.gave_way && process.world.chance(process.give_way) {
-            self.gave_way = true;
+        if !self.has_yielded && process.world.chance(process.yield_probability) {
+            self.has_yielded = true;
             context.waker().wake_by_ref();
             return Poll::Pending;
         }
-        self.gave_way = false;
+        self.has_yielded = false;
         let Some(mut work) = self.slot.work.lock().take() else { return Poll::Ready(()) };
         *self.slot.waker.lock() = Some(context.waker().clone());
         let polled = {

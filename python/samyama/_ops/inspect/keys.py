@@ -25,7 +25,7 @@ __all__ = [
     "read_keyed",
 ]
 
-ANSWERS_BYTES_MAX = 96 * 1024
+STORED_RESULTS_BYTES_MAX = 96 * 1024
 #: The per-key overhead counted towards the limits, in addition to the key and its results.
 KEY_BYTES = 128
 CLIENT_KEYS_MAX = 262_144
@@ -81,7 +81,7 @@ def read_keyed(cursor: Cursor) -> Keyed:
     if forward is None and client is None:
         raise cursor.damage("there is no key")
     is_abandoned, stamp_ms, table_bytes_max = cursor.flag(), cursor.u64(), cursor.u32()
-    if (length := cursor.u32()) > ANSWERS_BYTES_MAX:
+    if (length := cursor.u32()) > STORED_RESULTS_BYTES_MAX:
         raise cursor.damage(f"answers of {length} bytes")
     answers = cursor.take(length)
     cursor.expect_end("a transaction's keys")

@@ -52,7 +52,7 @@ struct LedGroupState {
     /// The list version in which this entry last changed.
     since: u64,
     /// A follower lacks entries or knows another leader.
-    is_refused: bool,
+    is_rejected: bool,
     /// Whether all followers have agreed.
     is_accepted: bool,
 }
@@ -130,7 +130,7 @@ impl CoalescedHeartbeats {
         if let Some(led) = state.led.get(&group.group)
             && led.group == group
             && led.others == others
-            && !led.is_refused
+            && !led.is_rejected
         {
             let (since, is_recent) = (led.since, |at| self.stalls.silence(at, now) <= timeout);
             let is_open = |id: &MemberId| {
@@ -150,10 +150,10 @@ impl CoalescedHeartbeats {
             state.led.entry(group.group).and_modify(|led| led.is_accepted = true);
             return Agreement::Given;
         }
-        let was_rejected = state.led.get(&group.group).is_some_and(|led| led.is_refused);
+        let was_rejected = state.led.get(&group.group).is_some_and(|led| led.is_rejected);
         state.change_list();
         let since = state.version;
-        let led = LedGroupState { group, others, since, is_refused: false, is_accepted: false };
+        let led = LedGroupState { group, others, since, is_rejected: false, is_accepted: false };
         state.led.insert(group.group, led);
         drop(state);
         self.begun.notify_one();
@@ -231,7 +231,7 @@ impl CoalescedHeartbeats {
         let mut diverged = Vec::new();
         for group in busy {
             if let Some(led) = led.get_mut(&group).filter(|led| led.since <= version) {
-                led.is_refused = true;
+                led.is_rejected = true;
                 diverged.extend(members.get(&group).and_then(Weak::upgrade));
             }
         }

@@ -1,8 +1,8 @@
 //! A keyed transaction takes effect exactly once across retries and failures.
 
 use super::*;
-use crate::answer;
 use crate::keys::ForwardKey;
+use crate::stored_results;
 
 fn forward_key(sequence: u64) -> ForwardKey {
     ForwardKey { node: 2, incarnation: 7, sequence, resolved_below: 0 }
@@ -12,7 +12,7 @@ fn forwarded(sequence: u64) -> TransactionKeys {
     TransactionKeys { forward: Some(forward_key(sequence)), client: None }
 }
 
-fn of_client(key: &str) -> TransactionKeys {
+fn client_keys(key: &str) -> TransactionKeys {
     TransactionKeys { forward: None, client: Some(Arc::from(key)) }
 }
 
@@ -27,13 +27,13 @@ fn keyed(
     Arc::new(Statement { keys, takes_key, digest, ..plain_statement(script) })
 }
 
-fn write(bench: &Arc<Bench>, statement: Arc<Statement>) -> tokio::task::JoinHandle<Reply> {
-    let bench = Arc::clone(bench);
-    tokio::spawn(async move { bench.writer.run(JobKind::Write { statement }).await })
+fn write(fixture: &Arc<Fixture>, statement: Arc<Statement>) -> tokio::task::JoinHandle<Reply> {
+    let fixture = Arc::clone(fixture);
+    tokio::spawn(async move { fixture.writer.run(JobKind::Write { statement }).await })
 }
 
 /// `SET n.k = n.k + 1 RETURN n.k`.
-fn increment_and_tell(
+fn increment_returning(
     node: u64,
 ) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static {
     move |draft| {
@@ -46,236 +46,245 @@ fn increment_and_tell(
 }
 
 /// Returns the integer and statement digest of a replayed result.
-fn told(reply: Reply) -> (i64, u128) {
-    let Reply::Repeated(applied) = reply else { panic!("it was done anew") };
-    let answers = answer::read(&applied.answers).expect("it is whole");
-    let [answered] = answers.as_slice() else { panic!("it is one statement") };
-    assert_eq!(answered.counters.properties_set, 1);
-    match answered.rows.as_ref().map(|rows| rows.values.as_slice()) {
-        Some([Value::Integer(integer)]) => (*integer, answered.digest),
-        other => panic!("its rows are {other:?}"),
+fn replayed_value(reply: Reply) -> (i64, u128) {
+    let Reply::Repeated(applied) = reply else { panic!("expected a replay") };
+    let stored_results = stored_results::read(&applied.stored_results).expect("valid encoding");
+    let [results_returned] = stored_results.as_slice() else { panic!("expected one statement") };
+    assert_eq!(results_returned.counters.properties_set, 1);
+    match results_returned.rows.as_ref().map(|rows| rows.values.as_slice()) {
+        Some([Value::Integer(integer)]) => (*integer, results_returned.digest),
+        other => panic!("unexpected rows: {other:?}"),
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn the_same_key_again_gets_the_first_answer() {
-    let bench = Arc::new(Bench::new(1).await);
-    for keys in [forwarded(1), of_client("order 7")] {
-        let before = bench.counter(0);
-        let first = answer(write(&bench, keyed(increment_and_tell(0), keys.clone(), 5)).await.expect("ends"));
+async fn a_duplicate_key_replays_the_result() {
+    let fixture = Arc::new(Fixture::new(1).await);
+    for keys in [forwarded(1), client_keys("order 7")] {
+        let before = fixture.counter(0);
+        let first = expect_response(
+            write(&fixture, keyed(increment_returning(0), keys.clone(), 5)).await.expect("task completes"),
+        );
         assert!(first.outcome.is_ok());
-        answer(bench.write(increment(0)).await);
+        expect_response(fixture.write(increment(0)).await);
         for _ in 0..3 {
-            let again = write(&bench, keyed(increment_and_tell(0), keys.clone(), 6)).await.expect("ends");
-            assert_eq!(told(again), (before + 1, 5), "the value and the digest of the first time");
+            let retried = write(&fixture, keyed(increment_returning(0), keys.clone(), 6))
+                .await
+                .expect("task completes");
+            assert_eq!(replayed_value(retried), (before + 1, 5), "the original value and digest");
         }
-        assert_eq!(bench.counter(0), before + 2, "and nothing was done");
+        assert_eq!(fixture.counter(0), before + 2, "nothing was executed");
     }
-    bench.check_replica();
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn two_attempts_at_once_are_one() {
-    let bench = Arc::new(Bench::new(1).await);
-    bench.set_default(Fortune::Hold);
-    let first = write(&bench, keyed(increment_and_tell(0), forwarded(1), 0));
-    bench.until("the first to be proposed", |log| log.held.len() == 1).await;
-    let second = write(&bench, keyed(increment_and_tell(0), forwarded(1), 0));
+async fn concurrent_attempts_apply_once() {
+    let fixture = Arc::new(Fixture::new(1).await);
+    fixture.set_default(ProposalScript::Hold);
+    let first = write(&fixture, keyed(increment_returning(0), forwarded(1), 0));
+    fixture.until("the first to be proposed", |log| log.held.len() == 1).await;
+    let second = write(&fixture, keyed(increment_returning(0), forwarded(1), 0));
     tokio::time::sleep(Duration::from_millis(50)).await;
-    assert!(!second.is_finished(), "what became of the first is not known");
-    bench.set_default(Fortune::Accept);
-    bench.release();
-    assert!(matches!(first.await.expect("ends"), Reply::Answer(_)));
-    assert_eq!(told(second.await.expect("ends")).0, 1);
-    assert_eq!(bench.counter(0), 1);
-    bench.check_replica();
+    assert!(!second.is_finished(), "the first outcome is unknown");
+    fixture.set_default(ProposalScript::Accept);
+    fixture.release();
+    assert!(matches!(first.await.expect("task completes"), Reply::Response(_)));
+    assert_eq!(replayed_value(second.await.expect("task completes")).0, 1);
+    assert_eq!(fixture.counter(0), 1);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn an_attempt_whose_leader_was_lost_is_made_again_under_its_key() {
+async fn a_retry_after_failover_applies_once() {
     for committed in [true, false] {
-        let bench = Arc::new(Bench::new(1).await);
-        bench.next(&[Fortune::Lose]);
+        let fixture = Arc::new(Fixture::new(1).await);
+        fixture.next(&[ProposalScript::Lose]);
         // This client disconnects before the response.
-        write(&bench, keyed(increment_and_tell(0), forwarded(1), 0)).abort();
-        let first = write(&bench, keyed(increment_and_tell(0), forwarded(1), 0));
-        bench.until("the proposal to be lost", |log| log.lost.len() == 1).await;
+        write(&fixture, keyed(increment_returning(0), forwarded(1), 0)).abort();
+        let first = write(&fixture, keyed(increment_returning(0), forwarded(1), 0));
+        fixture.until("the proposal to be lost", |log| log.lost.len() == 1).await;
         first.abort();
-        bench.elect(2, Some(committed));
-        let again = write(&bench, keyed(increment_and_tell(0), forwarded(1), 0)).await.expect("ends");
-        match again {
+        fixture.elect(2, Some(committed));
+        let retried =
+            write(&fixture, keyed(increment_returning(0), forwarded(1), 0)).await.expect("task completes");
+        match retried {
             // It was run again, by this attempt or the one before.
-            Reply::Answer(_) => assert!(!committed, "the lost entry had it already"),
-            repeated => assert_eq!(told(repeated).0, 1),
+            Reply::Response(_) => assert!(!committed, "the lost entry had it already"),
+            repeated => assert_eq!(replayed_value(repeated).0, 1),
         }
-        assert_eq!(bench.counter(0), 1, "once, whether the lost entry was committed ({committed}) or not");
-        bench.check_replica();
+        assert_eq!(fixture.counter(0), 1, "once, whether the lost entry was committed ({committed}) or not");
+        fixture.check_replica();
     }
 }
 
-async fn resolve(bench: &Bench, sequence: u64) -> Result<bool, Refusal> {
-    match bench.writer.run(JobKind::Resolve { key: forward_key(sequence) }).await {
-        Reply::Answer(_) => Ok(false),
+async fn resolve(fixture: &Fixture, sequence: u64) -> Result<bool, Rejection> {
+    match fixture.writer.run(JobKind::Resolve { key: forward_key(sequence) }).await {
+        Reply::Response(_) => Ok(false),
         Reply::Repeated(applied) => Ok(!applied.is_abandoned),
-        Reply::Refused(refusal) => Err(refusal),
+        Reply::Rejected(rejection) => Err(rejection),
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_key_that_was_resolved_can_not_take_effect_later() {
-    let bench = Arc::new(Bench::new(1).await);
-    assert_eq!(resolve(&bench, 1).await, Ok(false), "nothing has it");
-    let late = write(&bench, keyed(increment(0), forwarded(1), 0)).await.expect("ends");
+async fn a_resolved_key_cannot_take_effect_later() {
+    let fixture = Arc::new(Fixture::new(1).await);
+    assert_eq!(resolve(&fixture, 1).await, Ok(false), "the key is unused");
+    let late = write(&fixture, keyed(increment(0), forwarded(1), 0)).await.expect("task completes");
     assert!(matches!(late, Reply::Repeated(applied) if applied.is_abandoned));
-    let transaction = bench.step(None, increment(0)).await.expect("alone");
+    let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
     let forward = Some(forward_key(1));
-    let late = bench.writer.run(JobKind::Commit { transaction, forward }).await;
-    assert!(matches!(late, Reply::Refused(Refusal::Outdated(_))), "a COMMIT that comes too late");
-    assert_eq!(bench.counter(0), 0);
-    assert_eq!(resolve(&bench, 1).await, Ok(false), "asked again it is the same");
-    bench.check_replica();
+    let late = fixture.writer.run(JobKind::Commit { transaction, forward }).await;
+    assert!(matches!(late, Reply::Rejected(Rejection::Outdated(_))), "late COMMIT");
+    assert_eq!(fixture.counter(0), 0);
+    assert_eq!(resolve(&fixture, 1).await, Ok(false), "resolution is idempotent");
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_commit_whose_answer_was_lost_is_found_out() {
-    for (fortune, committed) in [(Fortune::Accept, true), (Fortune::Lose, true), (Fortune::Lose, false)] {
-        let bench = Arc::new(Bench::new(1).await);
-        let transaction = bench.step(None, increment(0)).await.expect("alone");
-        bench.next(&[fortune]);
+async fn a_commit_with_a_lost_response_is_resolved() {
+    for (behavior, committed) in
+        [(ProposalScript::Accept, true), (ProposalScript::Lose, true), (ProposalScript::Lose, false)]
+    {
+        let fixture = Arc::new(Fixture::new(1).await);
+        let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
+        fixture.next(&[behavior]);
         let commit = tokio::spawn({
-            let (bench, forward) = (Arc::clone(&bench), Some(forward_key(1)));
-            async move { bench.writer.run(JobKind::Commit { transaction, forward }).await }
+            let (fixture, forward) = (Arc::clone(&fixture), Some(forward_key(1)));
+            async move { fixture.writer.run(JobKind::Commit { transaction, forward }).await }
         });
-        if fortune == Fortune::Lose {
-            bench.until("the proposal to be lost", |log| log.lost.len() == 1).await;
-            bench.elect(2, Some(committed));
+        if behavior == ProposalScript::Lose {
+            fixture.until("the proposal to be lost", |log| log.lost.len() == 1).await;
+            fixture.elect(2, Some(committed));
         } else {
-            bench.until("it to be committed", |log| log.committed.len() >= 3).await;
+            fixture.until("it to be committed", |log| log.committed.len() >= 3).await;
         }
-        assert_eq!(resolve(&bench, 1).await, Ok(committed));
-        assert_eq!(bench.counter(0), i64::from(committed));
+        assert_eq!(resolve(&fixture, 1).await, Ok(committed));
+        assert_eq!(fixture.counter(0), i64::from(committed));
         commit.abort();
-        bench.check_replica();
+        fixture.check_replica();
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn what_its_node_has_resolved_is_refused() {
-    let bench = Arc::new(Bench::new(1).await);
+async fn keys_below_the_watermark_are_rejected() {
+    let fixture = Arc::new(Fixture::new(1).await);
     let key = |incarnation, sequence, resolved_below| TransactionKeys {
         forward: Some(ForwardKey { node: 2, incarnation, sequence, resolved_below }),
         client: None,
     };
-    answer(write(&bench, keyed(increment(0), key(7, 5, 4), 0)).await.expect("ends"));
+    expect_response(write(&fixture, keyed(increment(0), key(7, 5, 4), 0)).await.expect("task completes"));
     for late in [key(7, 3, 0), key(6, 9, 0)] {
-        let reply = write(&bench, keyed(increment(0), late, 0)).await.expect("ends");
-        assert!(matches!(reply, Reply::Refused(Refusal::KeyStale)));
+        let reply = write(&fixture, keyed(increment(0), late, 0)).await.expect("task completes");
+        assert!(matches!(reply, Reply::Rejected(Rejection::StaleKey)));
     }
-    assert_eq!(bench.counter(0), 1);
-    bench.check_replica();
+    assert_eq!(fixture.counter(0), 1);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_clients_key_is_taken_even_by_what_changes_nothing() {
-    let bench = Arc::new(Bench::new(1).await);
-    let first = write(&bench, keyed(merge(0), of_client("k"), 1)).await.expect("ends");
-    let index = answer(first).index;
-    let again = write(&bench, keyed(merge(9), of_client("k"), 2)).await.expect("ends");
-    let Reply::Repeated(applied) = again else { panic!("it was done anew") };
+async fn a_no_op_claims_its_idempotency_key() {
+    let fixture = Arc::new(Fixture::new(1).await);
+    let first = write(&fixture, keyed(merge(0), client_keys("k"), 1)).await.expect("task completes");
+    let index = expect_response(first).index;
+    let retried = write(&fixture, keyed(merge(9), client_keys("k"), 2)).await.expect("task completes");
+    let Reply::Repeated(applied) = retried else { panic!("expected a replay") };
     assert_eq!(applied.index, index);
-    assert_eq!(bench.replica.published().view.node_count(), 1);
+    assert_eq!(fixture.replica.published().view.node_count(), 1);
     // A no-op statement does not claim its forwarding key, because it is safe to rerun.
-    let before = bench.log.state.lock().committed.len();
-    answer(write(&bench, keyed(merge(0), forwarded(1), 0)).await.expect("ends"));
-    assert_eq!(bench.log.state.lock().committed.len(), before, "nothing was proposed");
-    bench.check_replica();
+    let before = fixture.log.state.lock().committed.len();
+    expect_response(write(&fixture, keyed(merge(0), forwarded(1), 0)).await.expect("task completes"));
+    assert_eq!(fixture.log.state.lock().committed.len(), before, "nothing was proposed");
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_failed_statement_leaves_its_key_free() {
-    let bench = Arc::new(Bench::new(1).await);
+    let fixture = Arc::new(Fixture::new(1).await);
     let fails = |_: &mut Draft| Err(failed(ErrorKind::ConstraintViolation, "taken"));
-    let reply = write(&bench, keyed(fails, of_client("k"), 1)).await.expect("ends");
-    assert!(answer(reply).outcome.is_err());
-    let reply = write(&bench, keyed(increment(0), of_client("k"), 1)).await.expect("ends");
-    assert!(answer(reply).outcome.is_ok());
-    assert_eq!(bench.counter(0), 1);
+    let reply = write(&fixture, keyed(fails, client_keys("k"), 1)).await.expect("task completes");
+    assert!(expect_response(reply).outcome.is_err());
+    let reply = write(&fixture, keyed(increment(0), client_keys("k"), 1)).await.expect("task completes");
+    assert!(expect_response(reply).outcome.is_ok());
+    assert_eq!(fixture.counter(0), 1);
 }
 
 /// Runs the statements of an explicit transaction with an idempotency key, without its COMMIT.
-async fn open(bench: &Bench, key: &str, steps: u128) -> Result<Box<Transaction>, Reply> {
+async fn open(fixture: &Fixture, key: &str, steps: u128) -> Result<Box<Transaction>, Reply> {
     let mut transaction = None;
     for digest in 0..steps {
-        let statement = keyed(increment_and_tell(0), of_client(key), digest);
-        match bench.writer.run(JobKind::Step { statement, transaction }).await {
-            Reply::Answer(answer) => transaction = answer.transaction,
+        let statement = keyed(increment_returning(0), client_keys(key), digest);
+        match fixture.writer.run(JobKind::Step { statement, transaction }).await {
+            Reply::Response(response) => transaction = response.transaction,
             other => return Err(other),
         }
     }
-    Ok(transaction.expect("there is a step"))
+    Ok(transaction.expect("at least one statement"))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_transaction_with_a_key_is_repeated_statement_by_statement() {
-    let bench = Bench::new(1).await;
-    let transaction = open(&bench, "k", 3).await.ok().expect("it is new");
-    bench.commit(transaction).await.expect("clean");
-    assert_eq!(bench.counter(0), 3);
-    let Err(Reply::Repeated(applied)) = open(&bench, "k", 1).await else { panic!("it was done anew") };
-    let answers = answer::read(&applied.answers).expect("it is whole");
-    let told: Vec<_> =
-        answers.iter().map(|a| (a.digest, a.rows.as_ref().map(|rows| integer_of(&rows.values[0])))).collect();
-    assert_eq!(told, [(0, Some(1)), (1, Some(2)), (2, Some(3))]);
-    assert_eq!(bench.counter(0), 3);
-    bench.check_replica();
+async fn a_keyed_transaction_replays_each_result() {
+    let fixture = Fixture::new(1).await;
+    let transaction = open(&fixture, "k", 3).await.ok().expect("unused key");
+    fixture.commit(transaction).await.expect("clean");
+    assert_eq!(fixture.counter(0), 3);
+    let Err(Reply::Repeated(applied)) = open(&fixture, "k", 1).await else { panic!("expected a replay") };
+    let stored_results = stored_results::read(&applied.stored_results).expect("valid encoding");
+    let reported: Vec<_> = stored_results
+        .iter()
+        .map(|a| (a.digest, a.rows.as_ref().map(|rows| integer_of(&rows.values[0]))))
+        .collect();
+    assert_eq!(reported, [(0, Some(1)), (1, Some(2)), (2, Some(3))]);
+    assert_eq!(fixture.counter(0), 3);
+    fixture.check_replica();
 }
 
 fn integer_of(value: &Value) -> i64 {
     match value {
         Value::Integer(integer) => *integer,
-        other => panic!("{other:?} is no integer"),
+        other => panic!("expected an integer, got {other:?}"),
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn of_two_transactions_with_one_key_one_commits() {
-    let bench = Bench::new(2).await;
-    let look = |draft: &mut Draft| done(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)]);
+async fn only_one_transaction_per_key_commits() {
+    let fixture = Fixture::new(2).await;
+    let reader = |draft: &mut Draft| done(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)]);
     let mut open = Vec::new();
     for _ in 0..2 {
-        let statement = keyed(look, of_client("k"), 0);
-        let reply = bench.writer.run(JobKind::Step { statement, transaction: None }).await;
-        open.push(answer(reply).transaction.expect("it is open"));
+        let statement = keyed(reader, client_keys("k"), 0);
+        let reply = fixture.writer.run(JobKind::Step { statement, transaction: None }).await;
+        open.push(expect_response(reply).transaction.expect("open transaction"));
     }
-    let second = open.pop().expect("there are two");
-    bench.commit(open.pop().expect("there is one")).await.expect("clean");
-    let refusal = bench.commit(second).await.expect_err("the key is taken");
-    assert!(matches!(refusal, Refusal::Outdated(_)), "{refusal:?}: run again it gets the first answer");
-    assert_eq!(bench.replica.published().view.node_count(), 3);
-    bench.check_replica();
+    let second = open.pop().expect("two items");
+    fixture.commit(open.pop().expect("one item")).await.expect("clean");
+    let rejection = fixture.commit(second).await.expect_err("the key is taken");
+    assert!(matches!(rejection, Rejection::Outdated(_)), "{rejection:?}: a retry replays the stored result");
+    assert_eq!(fixture.replica.published().view.node_count(), 3);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_long_statement_finds_its_key_taken_when_it_comes_back() {
-    let bench = Arc::new(Bench::new(1).await);
+async fn a_pool_statement_rechecks_its_key() {
+    let fixture = Arc::new(Fixture::new(1).await);
     let slow = || {
         let script: Script = Box::new(|draft, budget| {
             if budget.is_some() {
                 return Err(failed(ErrorKind::BudgetSpent, "too long"));
             }
             std::thread::sleep(Duration::from_millis(30));
-            increment_and_tell(0)(draft)
+            increment_returning(0)(draft)
         });
         Arc::new(Statement { keys: forwarded(1), ..plain_statement(script) })
     };
-    let both = [write(&bench, slow()), write(&bench, slow())];
+    let both = [write(&fixture, slow()), write(&fixture, slow())];
     let mut done = 0;
-    for one in both {
-        match one.await.expect("ends") {
-            Reply::Answer(_) => done += 1,
-            repeated => assert_eq!(told(repeated).0, 1),
+    for client in both {
+        match client.await.expect("task completes") {
+            Reply::Response(_) => done += 1,
+            repeated => assert_eq!(replayed_value(repeated).0, 1),
         }
     }
-    assert_eq!((done, bench.counter(0)), (1, 1));
-    bench.check_replica();
+    assert_eq!((done, fixture.counter(0)), (1, 1));
+    fixture.check_replica();
 }

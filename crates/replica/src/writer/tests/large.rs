@@ -19,141 +19,146 @@ fn create_many(parts: usize) -> impl Fn(&mut Draft) -> Result<WriteResult, Faile
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_large_transaction_takes_effect_whole_and_in_its_place() {
-    let bench = Arc::new(Bench::new(1).await);
-    let before = bench.log.state.lock().committed.len();
+async fn a_large_transaction_applies_atomically_and_in_order() {
+    let fixture = Arc::new(Fixture::new(1).await);
+    let before = fixture.log.state.lock().committed.len();
     let mut writers = Vec::new();
     for large in [false, true, false] {
-        let bench = Arc::clone(&bench);
+        let fixture = Arc::clone(&fixture);
         writers.push(tokio::spawn(async move {
-            if large { bench.write(create_many(20)).await } else { bench.write(increment(0)).await }
+            if large { fixture.write(create_many(20)).await } else { fixture.write(increment(0)).await }
         }));
     }
     for writer in writers {
-        let index = answer(writer.await.expect("ends")).index;
-        assert!(index <= bench.replica.published().index, "an answer came before its index was applied");
+        let index = expect_response(writer.await.expect("task completes")).index;
+        assert!(
+            index <= fixture.replica.published().index,
+            "a response arrived before its index was applied"
+        );
     }
-    let committed = bench.log.state.lock().committed[before..].to_vec();
+    let committed = fixture.log.state.lock().committed[before..].to_vec();
     assert!(committed.len() >= 20, "{} entries", committed.len());
     assert!(committed.iter().all(|entry| entry.payload.len() < PART_BYTES_MAX + 100));
-    assert_eq!(bench.counter(0), 2);
-    assert!(bench.replica.published().view.node_count() > 1_500);
-    bench.check_replica();
+    assert_eq!(fixture.counter(0), 2);
+    assert!(fixture.replica.published().view.node_count() > 1_500);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_large_transaction_is_all_or_nothing_whichever_part_fails() {
-    for fortune in [Fortune::Refuse, Fortune::Lose] {
+    for behavior in [ProposalScript::Reject, ProposalScript::Lose] {
         for at in [0, 1, 5, 10, 19, 20] {
-            let bench = Arc::new(Bench::new(0).await);
-            let fortunes = std::iter::repeat_n(Fortune::Accept, at).chain([fortune]).collect::<Vec<_>>();
-            bench.next(&fortunes);
-            if fortune == Fortune::Lose {
+            let fixture = Arc::new(Fixture::new(0).await);
+            let behaviors =
+                std::iter::repeat_n(ProposalScript::Accept, at).chain([behavior]).collect::<Vec<_>>();
+            fixture.next(&behaviors);
+            if behavior == ProposalScript::Lose {
                 // The log appends nothing after the lost part.
-                bench.set_default(Fortune::RefuseNotLeader);
+                fixture.set_default(ProposalScript::RejectNotLeader);
             }
             let write = tokio::spawn({
-                let bench = Arc::clone(&bench);
-                async move { bench.write(create_many(20)).await }
+                let fixture = Arc::clone(&fixture);
+                async move { fixture.write(create_many(20)).await }
             });
-            if fortune == Fortune::Lose {
-                bench.until("a part to be lost", |log| log.lost.len() == 1).await;
+            if behavior == ProposalScript::Lose {
+                fixture.until("a part to be lost", |log| log.lost.len() == 1).await;
                 assert_eq!(
-                    bench.replica.published().view.node_count(),
+                    fixture.replica.published().view.node_count(),
                     0,
-                    "part {at} is lost, and some are seen"
+                    "partial effects are visible after losing part {at}"
                 );
-                bench.set_default(Fortune::Accept);
+                fixture.set_default(ProposalScript::Accept);
                 // Whether the lost part was committed matters only if it is the last one.
-                bench.elect(2, Some(true));
+                fixture.elect(2, Some(true));
             }
-            answer(write.await.expect("ends"));
+            expect_response(write.await.expect("task completes"));
             let nodes = (20 * PART_BYTES_MAX / 10_000) as u64;
             assert_eq!(
-                bench.replica.published().view.node_count(),
+                fixture.replica.published().view.node_count(),
                 nodes,
-                "part {at} failed: once all the same"
+                "part {at} failed: must apply exactly once"
             );
-            bench.check_replica();
+            fixture.check_replica();
         }
     }
 }
 
 /// Writes a large transaction, as one auto-commit write or with BEGIN and COMMIT.
-async fn write_large(bench: &Bench, explicit: bool) -> Result<(), Refusal> {
+async fn write_large(fixture: &Fixture, explicit: bool) -> Result<(), Rejection> {
     if explicit {
-        let transaction = bench.step(None, create_many(20)).await?;
-        return bench.commit(transaction).await;
+        let transaction = fixture.step(None, create_many(20)).await?;
+        return fixture.commit(transaction).await;
     }
-    match bench.write(create_many(20)).await {
-        Reply::Answer(_) => Ok(()),
-        Reply::Refused(refusal) => Err(refusal),
+    match fixture.write(create_many(20)).await {
+        Reply::Response(_) => Ok(()),
+        Reply::Rejected(rejection) => Err(rejection),
         Reply::Repeated(_) => panic!("it has no key"),
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_large_transaction_that_finds_no_room_half_way_is_refused_whole() {
+async fn a_full_disk_rejects_a_partly_proposed_transaction() {
     for at in [0, 1, 5, 10, 19, 20] {
         for explicit in [false, true] {
-            let bench = Arc::new(Bench::new(1).await);
-            bench.next(&vec![Fortune::Accept; at]);
-            bench.set_default(Fortune::RefuseNoRoom);
+            let fixture = Arc::new(Fixture::new(1).await);
+            fixture.next(&vec![ProposalScript::Accept; at]);
+            fixture.set_default(ProposalScript::RejectNoSpace);
             let mut small = Vec::new();
             let large = {
-                let bench = Arc::clone(&bench);
-                tokio::spawn(async move { write_large(&bench, explicit).await })
+                let fixture = Arc::clone(&fixture);
+                tokio::spawn(async move { write_large(&fixture, explicit).await })
             };
             for _ in 0..3 {
-                let bench = Arc::clone(&bench);
-                small.push(tokio::spawn(async move { bench.write(increment(0)).await }));
+                let fixture = Arc::clone(&fixture);
+                small.push(tokio::spawn(async move { fixture.write(increment(0)).await }));
             }
-            let told = tokio::time::timeout(Duration::from_secs(20), large);
-            let told = told.await.unwrap_or_else(|_| panic!("part {at}: nobody is told")).expect("ends");
-            assert!(matches!(told, Err(Refusal::NoRoom(_))), "part {at}: {told:?}");
+            let reported = tokio::time::timeout(Duration::from_secs(20), large);
+            let reported =
+                reported.await.unwrap_or_else(|_| panic!("part {at}: no response")).expect("task completes");
+            assert!(matches!(reported, Err(Rejection::NoSpace(_))), "part {at}: {reported:?}");
             let mut incremented = 0;
             for writer in small {
-                match writer.await.expect("ends") {
-                    Reply::Answer(_) => incremented += 1,
-                    Reply::Refused(Refusal::NoRoom(_)) => {}
-                    Reply::Refused(other) => panic!("part {at}: another writer is told {other:?}"),
+                match writer.await.expect("task completes") {
+                    Reply::Response(_) => incremented += 1,
+                    Reply::Rejected(Rejection::NoSpace(_)) => {}
+                    Reply::Rejected(other) => panic!("part {at}: another writer got {other:?}"),
                     Reply::Repeated(_) => panic!("it has no key"),
                 }
             }
-            bench.set_default(Fortune::Accept);
-            answer(bench.write(increment(0)).await);
-            assert_eq!(bench.counter(0), incremented + 1, "part {at}: others were told the truth");
-            assert_eq!(bench.replica.published().view.node_count(), 1, "part {at}: none of it is there");
-            write_large(&bench, explicit).await.expect("there is room again");
-            bench.check_replica();
+            fixture.set_default(ProposalScript::Accept);
+            expect_response(fixture.write(increment(0)).await);
+            assert_eq!(fixture.counter(0), incremented + 1, "part {at}: other clients got accurate outcomes");
+            assert_eq!(fixture.replica.published().view.node_count(), 1, "part {at}: nothing was applied");
+            write_large(&fixture, explicit).await.expect("disk space is available");
+            fixture.check_replica();
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_part_that_finds_no_room_for_a_moment_leaves_no_doubt() {
+async fn a_briefly_full_disk_gives_a_definite_outcome() {
     for at in [0, 1, 5, 10, 19, 20] {
         for explicit in [false, true] {
-            let bench = Bench::new(1).await;
-            bench.next(&vec![Fortune::Accept; at]);
-            bench.next(&[Fortune::RefuseNoRoom]);
-            let told = write_large(&bench, explicit).await;
-            answer(bench.write(increment(0)).await);
-            let nodes = if told.is_ok() { (20 * PART_BYTES_MAX / 10_000) as u64 } else { 0 };
+            let fixture = Fixture::new(1).await;
+            fixture.next(&vec![ProposalScript::Accept; at]);
+            fixture.next(&[ProposalScript::RejectNoSpace]);
+            let reported = write_large(&fixture, explicit).await;
+            expect_response(fixture.write(increment(0)).await);
+            let nodes = if reported.is_ok() { (20 * PART_BYTES_MAX / 10_000) as u64 } else { 0 };
             assert_eq!(
-                bench.replica.published().view.node_count(),
+                fixture.replica.published().view.node_count(),
                 1 + nodes,
-                "part {at}: the client was told {told:?}"
+                "part {at}: the client got {reported:?}"
             );
-            bench.check_replica();
+            fixture.check_replica();
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn what_is_not_committed_is_bounded() {
-    let bench = Arc::new(Bench::with_uncommitted_max(1, 50_000).await);
-    bench.set_default(Fortune::Hold);
+async fn uncommitted_bytes_are_bounded() {
+    let fixture = Arc::new(Fixture::with_uncommitted_max(1, 50_000).await);
+    fixture.set_default(ProposalScript::Hold);
     let text = |draft: &mut Draft| {
         let properties = vec![(KEY, Value::from("x".repeat(20_000)))];
         let effect = Effect::CreateNode { id: draft.next_node_id(), labels: vec![LABEL], properties };
@@ -161,27 +166,27 @@ async fn what_is_not_committed_is_bounded() {
     };
     let mut writers = Vec::new();
     for _ in 0..20 {
-        let bench = Arc::clone(&bench);
-        writers.push(tokio::spawn(async move { bench.write(text).await }));
+        let fixture = Arc::clone(&fixture);
+        writers.push(tokio::spawn(async move { fixture.write(text).await }));
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    let held: usize = bench.log.state.lock().held.iter().map(|(payload, _)| payload.len()).sum();
+    let held: usize = fixture.log.state.lock().held.iter().map(|(payload, _)| payload.len()).sum();
     assert!(
         (50_000..80_000).contains(&held),
         "{held} bytes are held, and no more than one statement above the bound"
     );
-    assert!(bench.log.state.lock().held.len() < ENTRIES_IN_FLIGHT_MAX);
-    bench.set_default(Fortune::Accept);
-    bench.release();
+    assert!(fixture.log.state.lock().held.len() < ENTRIES_IN_FLIGHT_MAX);
+    fixture.set_default(ProposalScript::Accept);
+    fixture.release();
     for writer in writers {
-        answer(writer.await.expect("ends"));
+        expect_response(writer.await.expect("task completes"));
     }
-    assert_eq!(bench.replica.published().view.node_count(), 21);
-    bench.check_replica();
+    assert_eq!(fixture.replica.published().view.node_count(), 21);
+    fixture.check_replica();
 }
 
 #[tokio::test]
-async fn what_waits_too_long_for_its_turn_is_told_so() {
+async fn queued_jobs_time_out() {
     let mut core = core::Core::new(ReplicaState::new(), Arc::default());
     let late = JobKind::Write { statement: statement(increment(0)) };
     let (job, mut reply) = job::Job::new(late);
@@ -189,8 +194,8 @@ async fn what_waits_too_long_for_its_turn_is_told_so() {
     let now = Instant::now();
     core.tick(now);
     core.tick(now + WRITER_WAIT_MAX - Duration::from_secs(1));
-    assert!(reply.try_recv().is_err(), "it has time left");
+    assert!(reply.try_recv().is_err(), "not timed out yet");
     core.tick(now + WRITER_WAIT_MAX + Duration::from_secs(1));
-    assert!(matches!(reply.try_recv(), Ok(Reply::Refused(Refusal::NoTurn))));
-    assert!(!core.has_work(), "it is gone");
+    assert!(matches!(reply.try_recv(), Ok(Reply::Rejected(Rejection::QueueTimeout))));
+    assert!(!core.has_work(), "the job was dropped");
 }

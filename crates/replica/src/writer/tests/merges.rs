@@ -45,12 +45,12 @@ fn finish_rebase(core: &mut Core) {
 #[tokio::test]
 async fn schema_changes_overtake_only_the_first_rebase_of_a_large_commit() {
     const NODES: u64 = 2 * LIGHT_EFFECTS_MAX as u64;
-    let replica = Bench::new(0).await.replica;
+    let replica = Fixture::new(0).await.replica;
     let core = &mut Core::new(Arc::clone(&replica), Arc::default());
     let epoch = WriterEpoch { leader: Leadership { term: 2, node: 1 }, opened_at: 0 };
     core.open(epoch, &replica.published(), bounds(usize::MAX));
     let nodes_and_indexes = |core: &Core| {
-        let head = core.open.as_ref().expect("it is open").head.draft();
+        let head = core.open.as_ref().expect("open transaction").head.draft();
         (head.node_count(), head.indexes().count())
     };
     let migrate = |core: &mut Core| start(core, statement(create_index))(core);
@@ -66,7 +66,7 @@ async fn schema_changes_overtake_only_the_first_rebase_of_a_large_commit() {
     drop(migrate(core));
     let _reply = migrate(core);
     core.tick(Instant::now());
-    assert_eq!(core.open.as_ref().map(|open| open.merges.waiting.len()), Some(1), "one client has left");
+    assert_eq!(core.open.as_ref().map(|open| open.merges.waiting.len()), Some(1), "one client disconnected");
     assert_eq!(nodes_and_indexes(core), (0, 2));
     while !core.preparing.is_empty() {
         finish_rebase(core);

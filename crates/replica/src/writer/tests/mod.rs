@@ -33,19 +33,19 @@ mod statements;
 
 /// The scripted outcome of the next proposal.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Fortune {
+enum ProposalScript {
     Accept,
     /// Appended, and committed when the test releases it.
     Hold,
     /// Rejected for lack of a quorum.
-    Refuse,
+    Reject,
     /// Rejected, but not reported until the test releases it.
-    RefuseLate,
-    RefuseNotLeader,
+    RejectLate,
+    RejectNotLeader,
     /// Rejected because the disk is full.
-    RefuseNoRoom,
+    RejectNoSpace,
     /// Discarded because applying it panicked.
-    RefuseBroken,
+    RejectBroken,
     /// The caller panics, and the log does not have the entry.
     Panic,
     /// The caller panics, and the entry is committed.
@@ -62,10 +62,10 @@ struct LogState {
     machine: Machine,
     index: LogIndex,
     leader: Leadership,
-    fortunes: VecDeque<Fortune>,
-    default: Fortune,
+    behaviors: VecDeque<ProposalScript>,
+    default: ProposalScript,
     held: VecDeque<(Bytes, oneshot::Sender<Outcome>)>,
-    refused_late: Vec<oneshot::Sender<Outcome>>,
+    rejected_late: Vec<oneshot::Sender<Outcome>>,
     lost: Vec<Bytes>,
     /// Everything that was committed, to be applied by a follower.
     committed: Vec<CommittedEntry>,
@@ -89,44 +89,44 @@ impl LogState {
 impl ProposalLog for FakeLog {
     fn propose(&self, payload: Bytes) -> Pin<Box<dyn Future<Output = Outcome> + Send>> {
         let mut state = self.state.lock();
-        let fortune = state.fortunes.pop_front().unwrap_or(state.default);
+        let behavior = state.behaviors.pop_front().unwrap_or(state.default);
         let (sender, receiver) = oneshot::channel();
-        match fortune {
-            Fortune::Accept => {
+        match behavior {
+            ProposalScript::Accept => {
                 let outcome = state.commit(payload);
                 return Box::pin(async move { Ok(outcome) });
             }
-            Fortune::Refuse => return Box::pin(async { Err(ProposeError::NoQuorum) }),
-            Fortune::RefuseLate => state.refused_late.push(sender),
-            Fortune::RefuseNotLeader => {
+            ProposalScript::Reject => return Box::pin(async { Err(ProposeError::NoQuorum) }),
+            ProposalScript::RejectLate => state.rejected_late.push(sender),
+            ProposalScript::RejectNotLeader => {
                 return Box::pin(async { Err(ProposeError::NotLeader { leader: Some(2) }) });
             }
-            Fortune::RefuseNoRoom => {
+            ProposalScript::RejectNoSpace => {
                 return Box::pin(async { Err(ProposeError::NoSpace("on purpose".into())) });
             }
-            Fortune::RefuseBroken => {
+            ProposalScript::RejectBroken => {
                 return Box::pin(async { Err(ProposeError::Panicked(PanicId::default())) });
             }
-            Fortune::Panic => panic!("on purpose, before the log has it"),
-            Fortune::AcceptAndPanic => {
+            ProposalScript::Panic => panic!("injected panic before the append"),
+            ProposalScript::AcceptAndPanic => {
                 state.commit(payload);
-                panic!("on purpose, behind the log")
+                panic!("injected panic after the append")
             }
-            Fortune::Lose => {
+            ProposalScript::Lose => {
                 state.lost.push(payload);
                 return Box::pin(async { Err(ProposeError::Unknown) });
             }
-            Fortune::Fail => {
+            ProposalScript::Fail => {
                 state.lost.push(payload);
                 return Box::pin(async { Err(ProposeError::Fatal("on purpose".into())) });
             }
-            Fortune::Fence => {
+            ProposalScript::Fence => {
                 state.leader.node += 1;
                 self.ready.send_replace(None);
                 let outcome = state.commit(payload);
                 return Box::pin(async move { Ok(outcome) });
             }
-            Fortune::Hold => state.held.push_back((payload, sender)),
+            ProposalScript::Hold => state.held.push_back((payload, sender)),
         }
         Box::pin(async move { receiver.await.unwrap_or(Err(ProposeError::Unknown)) })
     }
@@ -145,7 +145,7 @@ impl ProposalLog for FakeLog {
 }
 
 /// A test fixture with a writer and its log.
-struct Bench {
+struct Fixture {
     log: Arc<FakeLog>,
     replica: Arc<ReplicaState>,
     writer: WriterHandle,
@@ -156,7 +156,7 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 const LABEL: LabelId = LabelId(0);
 const KEY: KeyId = KeyId(0);
 
-impl Bench {
+impl Fixture {
     /// Creates a leader in term 1. Its graph has a label, a key, and `nodes` nodes whose key is 0.
     async fn new(nodes: u64) -> Self {
         Self::with_uncommitted_max(nodes, 1 << 26).await
@@ -169,19 +169,19 @@ impl Bench {
             machine,
             index: 0,
             leader: Leadership { term: 0, node: 1 },
-            fortunes: VecDeque::new(),
-            default: Fortune::Accept,
+            behaviors: VecDeque::new(),
+            default: ProposalScript::Accept,
             held: VecDeque::new(),
-            refused_late: Vec::new(),
+            rejected_late: Vec::new(),
             lost: Vec::new(),
             committed: Vec::new(),
         };
         let log = Arc::new(FakeLog { state: Mutex::new(state), ready: watch::Sender::new(None) });
-        let log_of_writer = Arc::clone(&log) as Arc<dyn ProposalLog>;
-        let writer = WriterHandle::start(log_of_writer, Arc::clone(&replica), bounds(uncommitted_bytes_max));
-        let bench = Self { log, replica, writer };
-        bench.elect(1, None);
-        let set_up = bench.write(move |draft: &mut Draft| {
+        let writer_log = Arc::clone(&log) as Arc<dyn ProposalLog>;
+        let writer = WriterHandle::start(writer_log, Arc::clone(&replica), bounds(uncommitted_bytes_max));
+        let fixture = Self { log, replica, writer };
+        fixture.elect(1, None);
+        let set_up = fixture.write(move |draft: &mut Draft| {
             let mut effects = vec![
                 Effect::CreateToken { kind: TokenKind::Label, id: 0, name: Arc::from("L") },
                 Effect::CreateToken { kind: TokenKind::PropertyKey, id: 0, name: Arc::from("k") },
@@ -191,8 +191,8 @@ impl Bench {
             }
             done(draft, ReadSet::default(), effects)
         });
-        assert!(matches!(set_up.await, Reply::Answer(_)), "the graph is set up");
-        bench
+        assert!(matches!(set_up.await, Reply::Response(_)), "the graph is set up");
+        fixture
     }
 
     /// Starts a new term and commits its first entry. If `lost` is true, the old leader's appended entries
@@ -217,18 +217,18 @@ impl Bench {
         self.log.ready.send_replace(Some((leader, index)));
     }
 
-    fn set_default(&self, fortune: Fortune) {
-        self.log.state.lock().default = fortune;
+    fn set_default(&self, behavior: ProposalScript) {
+        self.log.state.lock().default = behavior;
     }
 
-    fn next(&self, fortunes: &[Fortune]) {
-        self.log.state.lock().fortunes.extend(fortunes);
+    fn next(&self, behaviors: &[ProposalScript]) {
+        self.log.state.lock().behaviors.extend(behaviors);
     }
 
     /// Delivers delayed rejections and commits held entries, in order.
     fn release(&self) {
         let mut state = self.log.state.lock();
-        for reply in std::mem::take(&mut state.refused_late) {
+        for reply in std::mem::take(&mut state.rejected_late) {
             drop(reply.send(Err(ProposeError::NoQuorum)));
         }
         while let Some((payload, reply)) = state.held.pop_front() {
@@ -238,10 +238,10 @@ impl Bench {
     }
 
     /// Waits until the condition holds.
-    async fn until(&self, what: &str, condition: impl Fn(&LogState) -> bool) {
+    async fn until(&self, description: &str, condition: impl Fn(&LogState) -> bool) {
         let deadline = Instant::now() + Duration::from_secs(10);
         while !condition(&self.log.state.lock()) {
-            assert!(Instant::now() < deadline, "waited 10 s for {what}");
+            assert!(Instant::now() < deadline, "waited 10 s for {description}");
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     }
@@ -257,22 +257,22 @@ impl Bench {
         &self,
         transaction: Option<Box<Transaction>>,
         script: impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static,
-    ) -> Result<Box<Transaction>, Refusal> {
+    ) -> Result<Box<Transaction>, Rejection> {
         match self.writer.run(JobKind::Step { statement: statement(script), transaction }).await {
             Reply::Repeated(_) => panic!("it has no key"),
-            Reply::Answer(answer) => {
-                assert!(answer.outcome.is_ok(), "the statement failed: {:?}", answer.outcome.err());
-                Ok(answer.transaction.expect("a statement that succeeds gives its transaction back"))
+            Reply::Response(response) => {
+                assert!(response.outcome.is_ok(), "the statement failed: {:?}", response.outcome.err());
+                Ok(response.transaction.expect("a successful statement returns its transaction"))
             }
-            Reply::Refused(refusal) => Err(refusal),
+            Reply::Rejected(rejection) => Err(rejection),
         }
     }
 
-    async fn commit(&self, transaction: Box<Transaction>) -> Result<(), Refusal> {
+    async fn commit(&self, transaction: Box<Transaction>) -> Result<(), Rejection> {
         match self.writer.run(JobKind::Commit { transaction, forward: None }).await {
-            Reply::Answer(_) => Ok(()),
+            Reply::Response(_) => Ok(()),
             Reply::Repeated(_) => panic!("it has no key"),
-            Reply::Refused(refusal) => Err(refusal),
+            Reply::Rejected(rejection) => Err(rejection),
         }
     }
 
@@ -292,8 +292,8 @@ impl Bench {
             there.view.fingerprint(),
             "leader and follower differ at the same index"
         );
-        here.view.verify().expect("the leader's graph is sound");
-        assert_eq!(*self.replica.keys.lock(), *follower.keys.lock(), "leader and follower know other keys");
+        here.view.verify().expect("the leader's graph is consistent");
+        assert_eq!(*self.replica.keys.lock(), *follower.keys.lock(), "leader and follower key tables differ");
     }
 }
 
@@ -405,10 +405,10 @@ fn merge(value: i64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Sen
     }
 }
 
-fn answer(reply: Reply) -> Box<Answer> {
+fn expect_response(reply: Reply) -> Box<JobResponse> {
     match reply {
-        Reply::Answer(answer) => answer,
+        Reply::Response(response) => response,
         Reply::Repeated(_) => panic!("it has no key"),
-        Reply::Refused(refusal) => panic!("refused: {refusal:?}"),
+        Reply::Rejected(rejection) => panic!("rejected: {rejection:?}"),
     }
 }

@@ -5,11 +5,11 @@
 use samyama_api::codes;
 
 use super::*;
-use crate::writer::failures::of_refusal;
+use crate::writer::failures::from_rejection;
 
 /// The entry's eventual outcome.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Then {
+enum EntryOutcome {
     /// It is in the log of a later leader.
     Committed,
     /// It is not in the log of a later leader.
@@ -20,7 +20,7 @@ enum Then {
 
 /// The outcome reported to the client.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum ClientAnswer {
+enum ClientOutcome {
     Done,
     /// A failure with this code.
     Failed(&'static str),
@@ -31,81 +31,126 @@ fn is_retried(code: &str) -> bool {
 }
 
 /// Columns: proposal result, eventual outcome, and the responses to an auto-commit write and to a COMMIT.
-const TABLE: [(Fortune, Then, ClientAnswer, ClientAnswer); 20] = [
-    (Fortune::Accept, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
+const TABLE: [(ProposalScript, EntryOutcome, ClientOutcome, ClientOutcome); 20] = [
+    (ProposalScript::Accept, EntryOutcome::Committed, ClientOutcome::Done, ClientOutcome::Done),
     // Rejected before being appended. An auto-commit write is rerun, but a transaction has lost its base
     // snapshot.
-    (Fortune::Refuse, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
-    (Fortune::Refuse, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
-    (Fortune::RefuseNotLeader, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
-    (Fortune::RefuseNotLeader, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
-    // It would be rejected again, so the client must back off.
     (
-        Fortune::RefuseNoRoom,
-        Then::Gone,
-        ClientAnswer::Failed(codes::UNAVAILABLE),
-        ClientAnswer::Failed(codes::UNAVAILABLE),
+        ProposalScript::Reject,
+        EntryOutcome::Gone,
+        ClientOutcome::Done,
+        ClientOutcome::Failed(codes::LEASE_EXPIRED),
     ),
     (
-        Fortune::RefuseNoRoom,
-        Then::Silence,
-        ClientAnswer::Failed(codes::UNAVAILABLE),
-        ClientAnswer::Failed(codes::UNAVAILABLE),
+        ProposalScript::Reject,
+        EntryOutcome::Silence,
+        ClientOutcome::Done,
+        ClientOutcome::Failed(codes::LEASE_EXPIRED),
+    ),
+    (
+        ProposalScript::RejectNotLeader,
+        EntryOutcome::Gone,
+        ClientOutcome::Done,
+        ClientOutcome::Failed(codes::LEASE_EXPIRED),
+    ),
+    (
+        ProposalScript::RejectNotLeader,
+        EntryOutcome::Silence,
+        ClientOutcome::Done,
+        ClientOutcome::Failed(codes::LEASE_EXPIRED),
+    ),
+    // It would be rejected again, so the client must back off.
+    (
+        ProposalScript::RejectNoSpace,
+        EntryOutcome::Gone,
+        ClientOutcome::Failed(codes::UNAVAILABLE),
+        ClientOutcome::Failed(codes::UNAVAILABLE),
+    ),
+    (
+        ProposalScript::RejectNoSpace,
+        EntryOutcome::Silence,
+        ClientOutcome::Failed(codes::UNAVAILABLE),
+        ClientOutcome::Failed(codes::UNAVAILABLE),
     ),
     // Discarded because of a bug, which would happen again.
     (
-        Fortune::RefuseBroken,
-        Then::Gone,
-        ClientAnswer::Failed(codes::UNKNOWN_ERROR),
-        ClientAnswer::Failed(codes::UNKNOWN_ERROR),
+        ProposalScript::RejectBroken,
+        EntryOutcome::Gone,
+        ClientOutcome::Failed(codes::UNKNOWN_ERROR),
+        ClientOutcome::Failed(codes::UNKNOWN_ERROR),
     ),
     (
-        Fortune::RefuseBroken,
-        Then::Silence,
-        ClientAnswer::Failed(codes::UNKNOWN_ERROR),
-        ClientAnswer::Failed(codes::UNKNOWN_ERROR),
+        ProposalScript::RejectBroken,
+        EntryOutcome::Silence,
+        ClientOutcome::Failed(codes::UNKNOWN_ERROR),
+        ClientOutcome::Failed(codes::UNKNOWN_ERROR),
     ),
     // Committed but fenced, so every node ignores it.
-    (Fortune::Fence, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
-    (Fortune::Fence, Then::Silence, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
-    // Appended, and leadership was lost.
-    (Fortune::Lose, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
-    (Fortune::Lose, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
     (
-        Fortune::Lose,
-        Then::Silence,
-        ClientAnswer::Failed(codes::COMMIT_FAILED),
-        ClientAnswer::Failed(codes::COMMIT_FAILED),
+        ProposalScript::Fence,
+        EntryOutcome::Gone,
+        ClientOutcome::Done,
+        ClientOutcome::Failed(codes::LEASE_EXPIRED),
+    ),
+    (
+        ProposalScript::Fence,
+        EntryOutcome::Silence,
+        ClientOutcome::Done,
+        ClientOutcome::Failed(codes::LEASE_EXPIRED),
+    ),
+    // Appended, and leadership was lost.
+    (ProposalScript::Lose, EntryOutcome::Committed, ClientOutcome::Done, ClientOutcome::Done),
+    (
+        ProposalScript::Lose,
+        EntryOutcome::Gone,
+        ClientOutcome::Done,
+        ClientOutcome::Failed(codes::LEASE_EXPIRED),
+    ),
+    (
+        ProposalScript::Lose,
+        EntryOutcome::Silence,
+        ClientOutcome::Failed(codes::COMMIT_FAILED),
+        ClientOutcome::Failed(codes::COMMIT_FAILED),
     ),
     // Appended, and the node failed. Other members that have the entry may still commit it.
-    (Fortune::Fail, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
-    (Fortune::Fail, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
+    (ProposalScript::Fail, EntryOutcome::Committed, ClientOutcome::Done, ClientOutcome::Done),
     (
-        Fortune::Fail,
-        Then::Silence,
-        ClientAnswer::Failed(codes::COMMIT_FAILED),
-        ClientAnswer::Failed(codes::COMMIT_FAILED),
+        ProposalScript::Fail,
+        EntryOutcome::Gone,
+        ClientOutcome::Done,
+        ClientOutcome::Failed(codes::LEASE_EXPIRED),
+    ),
+    (
+        ProposalScript::Fail,
+        EntryOutcome::Silence,
+        ClientOutcome::Failed(codes::COMMIT_FAILED),
+        ClientOutcome::Failed(codes::COMMIT_FAILED),
     ),
     // Appended, and no majority acknowledges it. The log may never report an outcome.
-    (Fortune::Hold, Then::Committed, ClientAnswer::Done, ClientAnswer::Done),
-    (Fortune::Hold, Then::Gone, ClientAnswer::Done, ClientAnswer::Failed(codes::LEASE_EXPIRED)),
+    (ProposalScript::Hold, EntryOutcome::Committed, ClientOutcome::Done, ClientOutcome::Done),
     (
-        Fortune::Hold,
-        Then::Silence,
-        ClientAnswer::Failed(codes::COMMIT_FAILED),
-        ClientAnswer::Failed(codes::COMMIT_FAILED),
+        ProposalScript::Hold,
+        EntryOutcome::Gone,
+        ClientOutcome::Done,
+        ClientOutcome::Failed(codes::LEASE_EXPIRED),
+    ),
+    (
+        ProposalScript::Hold,
+        EntryOutcome::Silence,
+        ClientOutcome::Failed(codes::COMMIT_FAILED),
+        ClientOutcome::Failed(codes::COMMIT_FAILED),
     ),
 ];
 
 #[test]
-fn the_table_has_every_error_of_a_proposal() {
-    let fortune = |error: &ProposeError| match error {
-        ProposeError::NotLeader { .. } => Fortune::RefuseNotLeader,
-        ProposeError::NoQuorum => Fortune::Refuse,
-        ProposeError::NoSpace(_) => Fortune::RefuseNoRoom,
-        ProposeError::Panicked(_) => Fortune::RefuseBroken,
-        ProposeError::Unknown => Fortune::Lose,
-        ProposeError::Fatal(_) => Fortune::Fail,
+fn the_table_covers_every_proposal_error() {
+    let behavior = |error: &ProposeError| match error {
+        ProposeError::NotLeader { .. } => ProposalScript::RejectNotLeader,
+        ProposeError::NoQuorum => ProposalScript::Reject,
+        ProposeError::NoSpace(_) => ProposalScript::RejectNoSpace,
+        ProposeError::Panicked(_) => ProposalScript::RejectBroken,
+        ProposeError::Unknown => ProposalScript::Lose,
+        ProposeError::Fatal(_) => ProposalScript::Fail,
     };
     for error in [
         ProposeError::NotLeader { leader: None },
@@ -115,79 +160,87 @@ fn the_table_has_every_error_of_a_proposal() {
         ProposeError::Unknown,
         ProposeError::Fatal(String::new()),
     ] {
-        let rows = TABLE.iter().filter(|(ends, ..)| *ends == fortune(&error)).count();
+        let rows = TABLE.iter().filter(|(ends, ..)| *ends == behavior(&error)).count();
         let is_appended = matches!(error, ProposeError::Unknown | ProposeError::Fatal(_));
         assert_eq!(rows, if is_appended { 3 } else { 2 }, "{error:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_client_is_told_is_true() {
-    for (fortune, then, of_write, of_commit) in TABLE {
+async fn reported_outcomes_are_accurate() {
+    for (behavior, then, write_outcome, commit_outcome) in TABLE {
         for is_commit in [false, true] {
-            let bench = Arc::new(Bench::new(1).await);
-            let transaction = if is_commit { bench.step(None, increment(0)).await.ok() } else { None };
-            bench.next(&[fortune]);
+            let fixture = Arc::new(Fixture::new(1).await);
+            let transaction = if is_commit { fixture.step(None, increment(0)).await.ok() } else { None };
+            fixture.next(&[behavior]);
             let kind = match transaction {
                 Some(transaction) => JobKind::Commit { transaction, forward: None },
                 None => JobKind::Write { statement: statement(increment(0)) },
             };
             let client = tokio::spawn({
-                let bench = Arc::clone(&bench);
-                async move { bench.writer.run(kind).await }
+                let fixture = Arc::clone(&fixture);
+                async move { fixture.writer.run(kind).await }
             });
-            bench.until("it to be proposed", |log| log.fortunes.is_empty()).await;
+            fixture.until("it to be proposed", |log| log.behaviors.is_empty()).await;
             tokio::time::sleep(Duration::from_millis(1)).await;
-            after(&bench, fortune, then);
-            let told = match client.await.expect("ends") {
-                Reply::Answer(answer) if answer.outcome.is_ok() => ClientAnswer::Done,
-                Reply::Refused(refusal) => ClientAnswer::Failed(code_of(&refusal)),
-                _ => panic!("neither done nor refused"),
+            after(&fixture, behavior, then);
+            let reported = match client.await.expect("task completes") {
+                Reply::Response(response) if response.outcome.is_ok() => ClientOutcome::Done,
+                Reply::Rejected(rejection) => ClientOutcome::Failed(code_of(&rejection)),
+                _ => panic!("neither completed nor rejected"),
             };
-            let what = format!("{} {fortune:?}, then {then:?}", if is_commit { "COMMIT" } else { "a write" });
-            assert_eq!(told, if is_commit { of_commit } else { of_write }, "{what}");
-            let count = bench.counter(0);
-            match told {
-                ClientAnswer::Done => assert_eq!(count, 1, "{what}: acknowledged, and there"),
-                ClientAnswer::Failed(code) if is_retried(code) => {
-                    assert_eq!(count, 0, "{what}: a driver runs it again, and it is there already");
-                    assert_ne!(then, Then::Committed, "{what}: it may come later");
+            let description =
+                format!("{} {behavior:?}, then {then:?}", if is_commit { "COMMIT" } else { "a write" });
+            assert_eq!(reported, if is_commit { commit_outcome } else { write_outcome }, "{description}");
+            let count = fixture.counter(0);
+            match reported {
+                ClientOutcome::Done => assert_eq!(count, 1, "{description}: acknowledged, and there"),
+                ClientOutcome::Failed(code) if is_retried(code) => {
+                    assert_eq!(count, 0, "{description}: a driver would retry a committed write");
+                    assert_ne!(then, EntryOutcome::Committed, "{description}: may still commit");
                 }
-                ClientAnswer::Failed(codes::UNKNOWN_ERROR) => assert_eq!(count, 0, "{what}: it is there"),
-                ClientAnswer::Failed(_) => assert_eq!(then, Then::Silence, "{what}: nobody could know"),
+                ClientOutcome::Failed(codes::UNKNOWN_ERROR) => {
+                    assert_eq!(count, 0, "{description}: it is there")
+                }
+                ClientOutcome::Failed(_) => {
+                    assert_eq!(then, EntryOutcome::Silence, "{description}: the outcome cannot be known")
+                }
             }
-            bench.check_replica();
+            fixture.check_replica();
         }
     }
 }
 
 /// Simulates the entry's eventual outcome.
-fn after(bench: &Bench, fortune: Fortune, then: Then) {
-    match (fortune, then) {
-        (Fortune::Accept, _) => {}
-        (_, Then::Committed) => bench.elect(2, Some(true)),
-        (_, Then::Gone) => bench.elect(2, Some(false)),
+fn after(fixture: &Fixture, behavior: ProposalScript, then: EntryOutcome) {
+    match (behavior, then) {
+        (ProposalScript::Accept, _) => {}
+        (_, EntryOutcome::Committed) => fixture.elect(2, Some(true)),
+        (_, EntryOutcome::Gone) => fixture.elect(2, Some(false)),
         // A fenced entry took no effect, so the next leadership of this node can run its statements again.
-        (Fortune::Fence, Then::Silence) => bench.elect(2, None),
-        (_, Then::Silence) => {
-            let mut state = bench.log.state.lock();
+        (ProposalScript::Fence, EntryOutcome::Silence) => fixture.elect(2, None),
+        (_, EntryOutcome::Silence) => {
+            let mut state = fixture.log.state.lock();
             let leader = state.leader;
             let index = state.index;
-            state.default = Fortune::Accept;
+            state.default = ProposalScript::Accept;
             drop(state);
-            bench.log.ready.send_replace(None);
+            fixture.log.ready.send_replace(None);
             if matches!(
-                fortune,
-                Fortune::Refuse | Fortune::RefuseNotLeader | Fortune::RefuseNoRoom | Fortune::RefuseBroken
+                behavior,
+                ProposalScript::Reject
+                    | ProposalScript::RejectNotLeader
+                    | ProposalScript::RejectNoSpace
+                    | ProposalScript::RejectBroken
             ) {
-                bench.log.ready.send_replace(Some((leader, index)));
+                fixture.log.ready.send_replace(Some((leader, index)));
             }
         }
     }
 }
 
-fn code_of(refusal: &Refusal) -> &'static str {
-    let code = of_refusal(refusal).code;
+fn code_of(rejection: &Rejection) -> &'static str {
+    let code = from_rejection(rejection).code;
     [codes::LEASE_EXPIRED, codes::UNAVAILABLE, codes::COMMIT_FAILED, codes::UNKNOWN_ERROR]
         .into_iter()
         .find(|known| *known == code)
@@ -196,55 +249,55 @@ fn code_of(refusal: &Refusal) -> &'static str {
 
 /// A rejection with a retryable code must guarantee that nothing was committed.
 #[test]
-fn no_refusal_that_is_retried_leaves_a_doubt() {
+fn retryable_rejections_never_commit() {
     let all = [
-        Refusal::NotLeader,
-        Refusal::LostBase,
-        Refusal::Outdated("it".into()),
-        Refusal::Deadlock,
-        Refusal::LockTimeout,
-        Refusal::IdleTimeout,
-        Refusal::TimedOut,
-        Refusal::Cancelled,
-        Refusal::Overloaded,
-        Refusal::NoTurn,
-        Refusal::KeyStale,
-        Refusal::KeysFull,
-        Refusal::ReadOnly,
-        Refusal::Failed(samyama_exec::ExecError::forbidden("it")),
-        Refusal::TooLarge { what: "it".into() },
-        Refusal::NoRoom("it".into()),
-        Refusal::Behind,
-        Refusal::Panicked(PanicId::default()),
-        Refusal::Unknown,
+        Rejection::NotLeader,
+        Rejection::LostBase,
+        Rejection::Outdated("it".into()),
+        Rejection::Deadlock,
+        Rejection::LockTimeout,
+        Rejection::IdleTimeout,
+        Rejection::TimedOut,
+        Rejection::Cancelled,
+        Rejection::Overloaded,
+        Rejection::QueueTimeout,
+        Rejection::StaleKey,
+        Rejection::KeysFull,
+        Rejection::ReadOnly,
+        Rejection::Failed(samyama_exec::ExecError::forbidden("it")),
+        Rejection::TooLarge { message: "it".into() },
+        Rejection::NoSpace("it".into()),
+        Rejection::Skipped,
+        Rejection::Panicked(PanicId::default()),
+        Rejection::Unknown,
     ];
-    for refusal in &all {
+    for rejection in &all {
         // Exhaustive on purpose: add new variants here and to the list above.
-        let (may_be_committed, retried) = match refusal {
-            Refusal::Unknown => (true, false),
-            Refusal::NotLeader
-            | Refusal::LostBase
-            | Refusal::Outdated(_)
-            | Refusal::Deadlock
-            | Refusal::LockTimeout
-            | Refusal::IdleTimeout
-            | Refusal::Overloaded
-            | Refusal::NoTurn
-            | Refusal::KeysFull
-            | Refusal::NoRoom(_)
-            | Refusal::Behind => (false, true),
+        let (may_be_committed, retried) = match rejection {
+            Rejection::Unknown => (true, false),
+            Rejection::NotLeader
+            | Rejection::LostBase
+            | Rejection::Outdated(_)
+            | Rejection::Deadlock
+            | Rejection::LockTimeout
+            | Rejection::IdleTimeout
+            | Rejection::Overloaded
+            | Rejection::QueueTimeout
+            | Rejection::KeysFull
+            | Rejection::NoSpace(_)
+            | Rejection::Skipped => (false, true),
             // These also commit nothing, but a limit, cancellation or bug would recur, and only other members
             // see a stale key.
-            Refusal::TimedOut
-            | Refusal::Cancelled
-            | Refusal::TooLarge { .. }
-            | Refusal::KeyStale
-            | Refusal::ReadOnly
-            | Refusal::Failed(_)
-            | Refusal::Panicked(_) => (false, false),
+            Rejection::TimedOut
+            | Rejection::Cancelled
+            | Rejection::TooLarge { .. }
+            | Rejection::StaleKey
+            | Rejection::ReadOnly
+            | Rejection::Failed(_)
+            | Rejection::Panicked(_) => (false, false),
         };
-        let code = of_refusal(refusal).code;
-        assert_eq!(is_retried(&code), retried, "{refusal:?} becomes {code}");
+        let code = from_rejection(rejection).code;
+        assert_eq!(is_retried(&code), retried, "{rejection:?} becomes {code}");
         assert!(!(may_be_committed && retried));
     }
 }

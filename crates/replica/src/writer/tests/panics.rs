@@ -7,95 +7,96 @@ use super::*;
 
 fn code_of(reply: Reply) -> &'static str {
     match reply {
-        Reply::Answer(answer) => answer.outcome.err().map_or("done", |error| error.code),
-        Reply::Repeated(_) | Reply::Refused(_) => panic!("a panic of a statement is its own outcome"),
+        Reply::Response(response) => response.outcome.err().map_or("done", |error| error.code),
+        Reply::Repeated(_) | Reply::Rejected(_) => panic!("a panic becomes a statement error"),
     }
 }
 
 /// Panics after partially modifying the draft.
 fn broken(draft: &mut Draft) -> Result<WriteResult, Failed> {
     done(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)])?;
-    panic!("on purpose, in a statement")
+    panic!("injected statement panic")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_statement_that_panics_changes_nothing_and_the_writer_goes_on() {
-    let bench = Bench::new(1).await;
-    let (before, epochs) = (bench.replica.published().view.fingerprint(), epochs(&bench));
+async fn a_statement_panic_changes_nothing_and_the_writer_continues() {
+    let fixture = Fixture::new(1).await;
+    let (before, epochs) = (fixture.replica.published().view.fingerprint(), epochs(&fixture));
     for _ in 0..3 {
-        assert_eq!(code_of(bench.write(broken).await), codes::UNKNOWN_ERROR);
+        assert_eq!(code_of(fixture.write(broken).await), codes::UNKNOWN_ERROR);
     }
-    assert_eq!(bench.replica.published().view.fingerprint(), before);
-    answer(bench.write(increment(0)).await);
-    assert_eq!((bench.counter(0), epochs_since(&bench, epochs)), (1, 0));
-    bench.check_replica();
+    assert_eq!(fixture.replica.published().view.fingerprint(), before);
+    expect_response(fixture.write(increment(0)).await);
+    assert_eq!((fixture.counter(0), epochs_since(&fixture, epochs)), (1, 0));
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn what_panics_on_the_pool_ends_like_what_panics_on_the_writer() {
-    let bench = Bench::new(1).await;
+async fn pool_panics_are_handled_like_inline_panics() {
+    let fixture = Fixture::new(1).await;
     let statement = timed_statement(Box::new(|draft, budget| match budget {
         Some(_) => Err(failed(ErrorKind::BudgetSpent, "too long")),
         None => broken(draft),
     }));
-    assert_eq!(code_of(bench.writer.run(JobKind::Write { statement }).await), codes::UNKNOWN_ERROR);
-    answer(bench.write(increment(0)).await);
-    bench.check_replica();
+    assert_eq!(code_of(fixture.writer.run(JobKind::Write { statement }).await), codes::UNKNOWN_ERROR);
+    expect_response(fixture.write(increment(0)).await);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_transaction_whose_statement_panics_gives_back_what_it_held() {
-    let bench = Arc::new(Bench::new(1).await);
-    let transaction = bench.step(None, increment(0)).await.expect("alone");
+async fn a_statement_panic_releases_locks() {
+    let fixture = Arc::new(Fixture::new(1).await);
+    let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
     // This write waits for the lock that the transaction holds.
     let other = tokio::spawn({
-        let bench = Arc::clone(&bench);
-        async move { bench.write(increment(0)).await }
+        let fixture = Arc::clone(&fixture);
+        async move { fixture.write(increment(0)).await }
     });
     tokio::task::yield_now().await;
     let step = JobKind::Step { statement: statement(broken), transaction: Some(transaction) };
-    let ended = answer(bench.writer.run(step).await);
+    let ended = expect_response(fixture.writer.run(step).await);
     assert!(ended.outcome.is_err() && ended.transaction.is_none());
-    answer(other.await.expect("ends"));
-    assert_eq!(bench.counter(0), 1, "only the other one");
-    bench.check_replica();
+    expect_response(other.await.expect("task completes"));
+    assert_eq!(fixture.counter(0), 1, "only the other one");
+    fixture.check_replica();
 }
 
-fn epochs(bench: &Bench) -> u64 {
-    bench.writer.metrics.epochs.load(std::sync::atomic::Ordering::Relaxed)
+fn epochs(fixture: &Fixture) -> u64 {
+    fixture.writer.metrics.epochs.load(std::sync::atomic::Ordering::Relaxed)
 }
 
-fn epochs_since(bench: &Bench, before: u64) -> u64 {
-    epochs(bench) - before
+fn epochs_since(fixture: &Fixture, before: u64) -> u64 {
+    epochs(fixture) - before
 }
 
 /// The writer's own code panics around a proposal: once before the log has the entry, and once after.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_writer_that_panics_opens_again_and_says_that_it_does_not_know() {
-    for (fortune, count) in [(Fortune::Panic, 0), (Fortune::AcceptAndPanic, 1)] {
-        let bench = Bench::new(2).await;
-        let (before, transaction) = (epochs(&bench), bench.step(None, increment(1)).await.expect("alone"));
-        bench.next(&[fortune]);
-        let reply = bench.write(increment(0)).await;
-        assert!(matches!(reply, Reply::Refused(Refusal::Unknown)), "{fortune:?}");
-        answer(bench.write(increment(0)).await);
-        assert_eq!((bench.counter(0), epochs_since(&bench, before)), (count + 1, 1), "{fortune:?}");
-        let refusal = bench.commit(transaction).await.expect_err("the head that it rests on is gone");
-        assert_eq!(refusal, Refusal::LostBase);
-        bench.check_replica();
+async fn the_writer_reopens_after_a_panic_and_reports_an_unknown_outcome() {
+    for (behavior, count) in [(ProposalScript::Panic, 0), (ProposalScript::AcceptAndPanic, 1)] {
+        let fixture = Fixture::new(2).await;
+        let (before, transaction) =
+            (epochs(&fixture), fixture.step(None, increment(1)).await.expect("no conflict"));
+        fixture.next(&[behavior]);
+        let reply = fixture.write(increment(0)).await;
+        assert!(matches!(reply, Reply::Rejected(Rejection::Unknown)), "{behavior:?}");
+        expect_response(fixture.write(increment(0)).await);
+        assert_eq!((fixture.counter(0), epochs_since(&fixture, before)), (count + 1, 1), "{behavior:?}");
+        let rejection = fixture.commit(transaction).await.expect_err("its base was discarded");
+        assert_eq!(rejection, Rejection::LostBase);
+        fixture.check_replica();
     }
 }
 
 /// The writer panics on every attempt and must eventually stop.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_writer_that_only_panics_gives_up() {
-    let bench = Bench::new(1).await;
+async fn repeated_panics_stop_the_writer() {
+    let fixture = Fixture::new(1).await;
     for _ in 0..=crate::limits::WRITER_PANICS_MAX {
         // The empty entry between two epochs is accepted.
-        bench.next(&[Fortune::Panic, Fortune::Accept]);
-        assert!(matches!(bench.write(increment(0)).await, Reply::Refused(_)));
+        fixture.next(&[ProposalScript::Panic, ProposalScript::Accept]);
+        assert!(matches!(fixture.write(increment(0)).await, Reply::Rejected(_)));
     }
-    let before = epochs(&bench);
-    assert!(matches!(bench.write(increment(0)).await, Reply::Refused(_)), "its task has ended");
-    assert_eq!(epochs_since(&bench, before), 0);
+    let before = epochs(&fixture);
+    assert!(matches!(fixture.write(increment(0)).await, Reply::Rejected(_)), "its task has ended");
+    assert_eq!(epochs_since(&fixture, before), 0);
 }

@@ -4,30 +4,33 @@ use super::*;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn writes_take_effect_once_and_in_order() {
-    let bench = Arc::new(Bench::new(1).await);
+    let fixture = Arc::new(Fixture::new(1).await);
     let writers = (0..200).map(|_| {
-        let bench = Arc::clone(&bench);
-        tokio::spawn(async move { answer(bench.write(increment(0)).await).index })
+        let fixture = Arc::clone(&fixture);
+        tokio::spawn(async move { expect_response(fixture.write(increment(0)).await).index })
     });
     for writer in writers.collect::<Vec<_>>() {
         let index = writer.await.expect("the writer ends");
-        assert!(index <= bench.replica.published().index, "an answer came before its index was applied");
+        assert!(
+            index <= fixture.replica.published().index,
+            "a response arrived before its index was applied"
+        );
     }
-    assert_eq!(bench.counter(0), 200);
-    bench.check_replica();
+    assert_eq!(fixture.counter(0), 200);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn nothing_leaves_before_what_it_rests_on_is_applied() {
-    let bench = Arc::new(Bench::new(1).await);
-    bench.set_default(Fortune::Hold);
+async fn responses_wait_until_their_dependencies_are_applied() {
+    let fixture = Arc::new(Fixture::new(1).await);
+    fixture.set_default(ProposalScript::Hold);
     let spawn = |script: Script| {
-        let bench = Arc::clone(&bench);
+        let fixture = Arc::clone(&fixture);
         let statement = timed_statement(script);
-        tokio::spawn(async move { bench.writer.run(JobKind::Write { statement }).await })
+        tokio::spawn(async move { fixture.writer.run(JobKind::Write { statement }).await })
     };
     let write = spawn(Box::new(|draft, _| increment(0)(draft)));
-    bench.until("the write to be proposed", |log| log.held.len() == 1).await;
+    fixture.until("the write to be proposed", |log| log.held.len() == 1).await;
     // This statement reads the write and changes nothing. Both it and the failing statement must wait for the
     // write to commit.
     let read = spawn(Box::new(|draft, _| {
@@ -38,111 +41,116 @@ async fn nothing_leaves_before_what_it_rests_on_is_applied() {
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert!(
         !write.is_finished() && !read.is_finished() && !violation.is_finished(),
-        "an answer left before its time"
+        "a response was sent too early"
     );
-    bench.release();
-    let index = answer(write.await.expect("ends")).index;
-    let read = answer(read.await.expect("ends"));
+    fixture.release();
+    let index = expect_response(write.await.expect("task completes")).index;
+    let read = expect_response(read.await.expect("task completes"));
     assert!(read.proven && read.index >= index, "it waited for the commit of what it saw");
-    assert!(answer(violation.await.expect("ends")).outcome.is_err());
+    assert!(expect_response(violation.await.expect("task completes")).outcome.is_err());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_refused_proposal_takes_those_after_it_along() {
-    let bench = Arc::new(Bench::new(1).await);
+async fn a_rejected_proposal_invalidates_its_successors() {
+    let fixture = Arc::new(Fixture::new(1).await);
     // The log rejects the second entry but accepts the third, which was computed on top of the second.
-    bench.next(&[Fortune::Hold, Fortune::RefuseLate, Fortune::Accept, Fortune::Refuse]);
+    fixture.next(&[
+        ProposalScript::Hold,
+        ProposalScript::RejectLate,
+        ProposalScript::Accept,
+        ProposalScript::Reject,
+    ]);
     let mut writers = Vec::new();
     for left in [3, 2, 1] {
         writers.push(tokio::spawn({
-            let bench = Arc::clone(&bench);
-            async move { bench.write(increment(0)).await }
+            let fixture = Arc::clone(&fixture);
+            async move { fixture.write(increment(0)).await }
         }));
-        bench.until("it to be proposed", |log| log.fortunes.len() == left).await;
+        fixture.until("it to be proposed", |log| log.behaviors.len() == left).await;
     }
     assert!(writers.iter().all(|writer| !writer.is_finished()), "the first is not committed");
-    bench.release();
+    fixture.release();
     for writer in writers {
-        answer(writer.await.expect("ends"));
+        expect_response(writer.await.expect("task completes"));
     }
-    assert_eq!(bench.counter(0), 3, "every statement took effect once");
-    bench.check_replica();
+    assert_eq!(fixture.counter(0), 3, "every statement took effect once");
+    fixture.check_replica();
 }
 
 /// Returns each statement's success or rejection, in order.
-async fn outcomes(receivers: job::Receivers) -> Vec<Result<bool, Refusal>> {
+async fn outcomes(receivers: job::Receivers) -> Vec<Result<bool, Rejection>> {
     let mut all = Vec::new();
     for receiver in receivers {
         all.push(match receiver.await.expect("every statement has a reply") {
-            Reply::Answer(answer) => Ok(answer.outcome.is_ok()),
+            Reply::Response(response) => Ok(response.outcome.is_ok()),
             Reply::Repeated(_) => panic!("they have no keys"),
-            Reply::Refused(refusal) => Err(refusal),
+            Reply::Rejected(rejection) => Err(rejection),
         });
     }
     all
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn statements_in_order_share_an_entry() {
-    let bench = Bench::new(1).await;
-    let before = bench.log.state.lock().committed.len();
+async fn pipelined_statements_share_an_entry() {
+    let fixture = Fixture::new(1).await;
+    let before = fixture.log.state.lock().committed.len();
     let statements = (0..16).map(|_| statement(increment(0))).collect();
-    let all = outcomes(bench.writer.run_in_order(statements)).await;
+    let all = outcomes(fixture.writer.run_in_order(statements)).await;
     assert_eq!(all, vec![Ok(true); 16]);
-    assert_eq!(bench.counter(0), 16);
-    let entries = bench.log.state.lock().committed.len() - before;
+    assert_eq!(fixture.counter(0), 16);
+    let entries = fixture.log.state.lock().committed.len() - before;
     assert_eq!(entries, 1, "together they cost one flush");
-    bench.check_replica();
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn what_stands_behind_a_failure_does_not_run() {
-    let bench = Bench::new(1).await;
+async fn statements_pipelined_after_a_failure_do_not_run() {
+    let fixture = Fixture::new(1).await;
     let fails = statement(|draft: &mut Draft| {
-        draft.apply(&create(draft.next_node_id(), 9)).expect("it fits");
+        draft.apply(&create(draft.next_node_id(), 9)).expect("within the size limit");
         Err(failed(ErrorKind::ConstraintViolation, "on purpose"))
     });
     let statements = vec![statement(increment(0)), fails, statement(increment(0)), statement(increment(0))];
-    let all = outcomes(bench.writer.run_in_order(statements)).await;
-    assert_eq!(all, [Ok(true), Ok(false), Err(Refusal::Behind), Err(Refusal::Behind)]);
-    assert_eq!(bench.counter(0), 1, "only what stood before the failure took effect");
+    let all = outcomes(fixture.writer.run_in_order(statements)).await;
+    assert_eq!(all, [Ok(true), Ok(false), Err(Rejection::Skipped), Err(Rejection::Skipped)]);
+    assert_eq!(fixture.counter(0), 1, "only writes before the failure took effect");
     // A statement that moves to the pool has not failed, but its successor must still be resubmitted.
     let long = timed_statement(Box::new(|draft, budget| match budget {
         Some(_) => Err(failed(ErrorKind::BudgetSpent, "too long")),
         None => increment(0)(draft),
     }));
-    let all = outcomes(bench.writer.run_in_order(vec![long, statement(increment(0))])).await;
-    assert_eq!(all, [Ok(true), Err(Refusal::Behind)]);
-    assert_eq!(bench.counter(0), 2);
-    bench.check_replica();
+    let all = outcomes(fixture.writer.run_in_order(vec![long, statement(increment(0))])).await;
+    assert_eq!(all, [Ok(true), Err(Rejection::Skipped)]);
+    assert_eq!(fixture.counter(0), 2);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn what_stood_behind_is_never_run_again_by_itself() {
-    for fortune in [Fortune::Refuse, Fortune::Lose] {
-        let bench = Arc::new(Bench::new(1).await);
-        bench.next(&[fortune]);
+async fn the_writer_never_reruns_pipelined_successors() {
+    for behavior in [ProposalScript::Reject, ProposalScript::Lose] {
+        let fixture = Arc::new(Fixture::new(1).await);
+        fixture.next(&[behavior]);
         let statements = vec![statement(increment(0)), statement(increment(0))];
-        let receivers = bench.writer.run_in_order(statements);
-        if fortune == Fortune::Lose {
-            bench.until("the proposal to be lost", |log| log.lost.len() == 1).await;
-            bench.elect(2, Some(false));
+        let receivers = fixture.writer.run_in_order(statements);
+        if behavior == ProposalScript::Lose {
+            fixture.until("the proposal to be lost", |log| log.lost.len() == 1).await;
+            fixture.elect(2, Some(false));
         }
         let all = outcomes(receivers).await;
         assert_eq!(
             all,
-            [Ok(true), Err(Refusal::Behind)],
-            "the first is run again, the second is its session's to send"
+            [Ok(true), Err(Rejection::Skipped)],
+            "the writer reruns the first, and the session must resubmit the second"
         );
-        assert_eq!(bench.counter(0), 1);
-        bench.check_replica();
+        assert_eq!(fixture.counter(0), 1);
+        fixture.check_replica();
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_write_without_effects_does_not_run_again_after_those_behind_it() {
-    let bench = Arc::new(Bench::new(1).await);
-    bench.next(&[Fortune::Lose]);
+async fn a_no_op_write_is_not_rerun_after_its_successors() {
+    let fixture = Arc::new(Fixture::new(1).await);
+    fixture.next(&[ProposalScript::Lose]);
     // It has an effect only if it runs after the increments.
     let late = || {
         statement(|draft: &mut Draft| match integer(draft, NodeId(0)) {
@@ -151,59 +159,62 @@ async fn a_write_without_effects_does_not_run_again_after_those_behind_it() {
         })
     };
     let receivers =
-        bench.writer.run_in_order(vec![late(), statement(increment(0)), late(), statement(increment(0))]);
-    bench.until("the proposal to be lost", |log| log.lost.len() == 1).await;
-    bench.elect(2, Some(true));
+        fixture.writer.run_in_order(vec![late(), statement(increment(0)), late(), statement(increment(0))]);
+    fixture.until("the proposal to be lost", |log| log.lost.len() == 1).await;
+    fixture.elect(2, Some(true));
     assert_eq!(outcomes(receivers).await, [Ok(true), Ok(true), Ok(true), Ok(true)]);
-    assert_eq!(bench.counter(0), 2);
-    bench.check_replica();
+    assert_eq!(fixture.counter(0), 2);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn an_unknown_outcome_is_found_out() {
+async fn an_unknown_outcome_is_resolved() {
     for committed in [true, false] {
-        let bench = Arc::new(Bench::new(1).await);
-        bench.next(&[Fortune::Lose]);
+        let fixture = Arc::new(Fixture::new(1).await);
+        fixture.next(&[ProposalScript::Lose]);
         let write = tokio::spawn({
-            let bench = Arc::clone(&bench);
-            async move { bench.write(increment(0)).await }
+            let fixture = Arc::clone(&fixture);
+            async move { fixture.write(increment(0)).await }
         });
-        bench.until("the proposal to be lost", |log| log.lost.len() == 1).await;
-        bench.elect(2, Some(committed));
-        answer(write.await.expect("ends"));
+        fixture.until("the proposal to be lost", |log| log.lost.len() == 1).await;
+        fixture.elect(2, Some(committed));
+        expect_response(write.await.expect("task completes"));
         assert_eq!(
-            bench.counter(0),
+            fixture.counter(0),
             1,
             "exactly once, whether the lost entry was committed ({committed}) or not"
         );
-        bench.check_replica();
+        fixture.check_replica();
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_outcome_that_cannot_be_found_out_is_called_unknown() {
-    let bench = Bench::new(1).await;
-    bench.next(&[Fortune::Lose]);
-    bench.log.ready.send_replace(None);
-    bench.log.ready.send_replace(Some((Leadership { term: 1, node: 1 }, bench.replica.published().index)));
-    match bench.write(increment(0)).await {
-        Reply::Refused(refusal) => assert_eq!(refusal, Refusal::Unknown),
-        _ => panic!("nobody can know that it was committed"),
+async fn an_unresolvable_outcome_is_reported_as_unknown() {
+    let fixture = Fixture::new(1).await;
+    fixture.next(&[ProposalScript::Lose]);
+    fixture.log.ready.send_replace(None);
+    fixture
+        .log
+        .ready
+        .send_replace(Some((Leadership { term: 1, node: 1 }, fixture.replica.published().index)));
+    match fixture.write(increment(0)).await {
+        Reply::Rejected(rejection) => assert_eq!(rejection, Rejection::Unknown),
+        _ => panic!("the outcome cannot be known"),
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn single_statement_transactions_on_one_counter_take_turns() {
-    let bench = Arc::new(Bench::new(1).await);
+    let fixture = Arc::new(Fixture::new(1).await);
     let clients: Vec<_> = (0..64)
         .map(|_| {
-            let bench = Arc::clone(&bench);
+            let fixture = Arc::clone(&fixture);
             tokio::spawn(async move {
                 for _ in 0..5 {
-                    let transaction = bench.step(None, increment(0)).await.expect("it waits its turn");
+                    let transaction = fixture.step(None, increment(0)).await.expect("it waits its turn");
                     // Simulate client latency before COMMIT.
                     tokio::task::yield_now().await;
-                    bench.commit(transaction).await.expect("it holds a lock");
+                    fixture.commit(transaction).await.expect("it holds a lock");
                 }
             })
         })
@@ -211,22 +222,22 @@ async fn single_statement_transactions_on_one_counter_take_turns() {
     for client in clients {
         client.await.expect("no conflict reaches a client");
     }
-    assert_eq!(bench.counter(0), 320);
-    bench.check_replica();
+    assert_eq!(fixture.counter(0), 320);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn merges_of_the_same_keys_meet_no_conflict_and_make_one_node_each() {
-    let bench = Arc::new(Bench::new(0).await);
+async fn concurrent_merges_create_one_node_per_key_without_conflicts() {
+    let fixture = Arc::new(Fixture::new(0).await);
     let clients: Vec<_> = (0..64)
         .map(|client| {
-            let bench = Arc::clone(&bench);
+            let fixture = Arc::clone(&fixture);
             tokio::spawn(async move {
                 for round in 0..20 {
                     let key = (client * 7 + round * 13) % 50;
-                    let transaction = bench.step(None, merge(key)).await.expect("it waits its turn");
+                    let transaction = fixture.step(None, merge(key)).await.expect("it waits its turn");
                     tokio::task::yield_now().await;
-                    bench.commit(transaction).await.expect("it holds a lock");
+                    fixture.commit(transaction).await.expect("it holds a lock");
                 }
             })
         })
@@ -234,115 +245,119 @@ async fn merges_of_the_same_keys_meet_no_conflict_and_make_one_node_each() {
     for client in clients {
         client.await.expect("no conflict reaches a client");
     }
-    assert_eq!(bench.replica.published().view.node_count(), 50);
-    bench.check_replica();
+    assert_eq!(fixture.replica.published().view.node_count(), 50);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn auto_commit_statements_respect_locks() {
-    let bench = Arc::new(Bench::new(1).await);
-    let transaction = bench.step(None, increment(0)).await.expect("alone");
+    let fixture = Arc::new(Fixture::new(1).await);
+    let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
     let other = tokio::spawn({
-        let bench = Arc::clone(&bench);
-        async move { bench.write(increment(0)).await }
+        let fixture = Arc::clone(&fixture);
+        async move { fixture.write(increment(0)).await }
     });
     // A statement with no lock conflict proceeds.
-    answer(bench.write(create_node(5)).await);
+    expect_response(fixture.write(create_node(5)).await);
     assert!(!other.is_finished());
-    bench.commit(transaction).await.expect("the lock protected it");
-    answer(other.await.expect("ends"));
-    assert_eq!(bench.counter(0), 2);
-    bench.check_replica();
+    fixture.commit(transaction).await.expect("the lock protected it");
+    expect_response(other.await.expect("task completes"));
+    assert_eq!(fixture.counter(0), 2);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn ids_that_a_transaction_gave_out_stay_true() {
-    let bench = Bench::new(1).await;
-    let transaction = bench.step(None, create_node(10)).await.expect("alone");
-    answer(bench.write(create_node(20)).await);
+async fn ids_returned_by_a_transaction_remain_valid() {
+    let fixture = Fixture::new(1).await;
+    let transaction = fixture.step(None, create_node(10)).await.expect("no conflict");
+    expect_response(fixture.write(create_node(20)).await);
     let transaction =
-        bench.step(Some(transaction), create_node(11)).await.expect("nothing it read has changed");
-    answer(bench.write(create_node(21)).await);
-    let given_up = bench.step(None, create_node(30)).await.expect("alone");
-    bench.commit(transaction).await.expect("clean");
-    bench.writer.end(given_up.id());
-    answer(bench.write(create_node(22)).await);
-    let view = bench.replica.published().view.clone();
+        fixture.step(Some(transaction), create_node(11)).await.expect("nothing it read has changed");
+    expect_response(fixture.write(create_node(21)).await);
+    let submit_error = fixture.step(None, create_node(30)).await.expect("no conflict");
+    fixture.commit(transaction).await.expect("clean");
+    fixture.writer.end(submit_error.id());
+    expect_response(fixture.write(create_node(22)).await);
+    let view = fixture.replica.published().view.clone();
     let found: Vec<(u64, i64)> = (0..7)
         .filter(|id| view.node_exists(NodeId(*id)))
         .map(|id| (id, integer(&view, NodeId(id))))
         .collect();
-    assert_eq!(found, [(0, 0), (1, 10), (2, 20), (3, 11), (4, 21), (6, 22)], "5 was reserved and given up");
-    bench.check_replica();
+    assert_eq!(
+        found,
+        [(0, 0), (1, 10), (2, 20), (3, 11), (4, 21), (6, 22)],
+        "id 5 was reserved but never used"
+    );
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_transaction_whose_reads_changed_is_told_so() {
-    let bench = Bench::new(2).await;
-    let look = |draft: &mut Draft| done(draft, reads([Read::Content(Entity::Node(NodeId(0)))]), Vec::new());
-    let transaction = bench.step(None, look).await.expect("alone");
-    answer(bench.write(increment(0)).await);
-    let refusal =
-        bench.step(Some(transaction), increment(1)).await.err().expect("it rests on an old counter");
-    assert!(matches!(refusal, Refusal::Outdated(_)), "{refusal:?}");
-    assert_eq!(bench.counter(1), 0, "nothing of it is left");
+async fn invalidated_reads_abort_the_transaction() {
+    let fixture = Fixture::new(2).await;
+    let reader = |draft: &mut Draft| done(draft, reads([Read::Content(Entity::Node(NodeId(0)))]), Vec::new());
+    let transaction = fixture.step(None, reader).await.expect("no conflict");
+    expect_response(fixture.write(increment(0)).await);
+    let rejection =
+        fixture.step(Some(transaction), increment(1)).await.err().expect("stale read of the counter");
+    assert!(matches!(rejection, Rejection::Outdated(_)), "{rejection:?}");
+    assert_eq!(fixture.counter(1), 0, "fully rolled back");
     // Data that the transaction has not read may change.
-    let transaction = bench.step(None, look).await.expect("alone");
-    answer(bench.write(increment(1)).await);
-    let transaction = bench.step(Some(transaction), increment(1)).await.expect("node 0 is as it was");
-    bench.commit(transaction).await.expect("clean");
-    assert_eq!(bench.counter(1), 2);
+    let transaction = fixture.step(None, reader).await.expect("no conflict");
+    expect_response(fixture.write(increment(1)).await);
+    let transaction = fixture.step(Some(transaction), increment(1)).await.expect("node 0 is unchanged");
+    fixture.commit(transaction).await.expect("clean");
+    assert_eq!(fixture.counter(1), 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_circle_of_waits_ends_one_of_them() {
-    let bench = Arc::new(Bench::new(2).await);
-    let one = bench.step(None, increment(0)).await.expect("alone");
-    let two = bench.step(None, increment(1)).await.expect("another node");
+async fn a_deadlock_aborts_one_transaction() {
+    let fixture = Arc::new(Fixture::new(2).await);
+    let first = fixture.step(None, increment(0)).await.expect("no conflict");
+    let second = fixture.step(None, increment(1)).await.expect("another node");
     let waiting = tokio::spawn({
-        let bench = Arc::clone(&bench);
-        async move { bench.step(Some(one), increment(1)).await }
+        let fixture = Arc::clone(&fixture);
+        async move { fixture.step(Some(first), increment(1)).await }
     });
     tokio::time::sleep(Duration::from_millis(20)).await;
-    let refusal = bench.step(Some(two), increment(0)).await.err().expect("it would wait for itself");
-    assert_eq!(refusal, Refusal::Deadlock);
-    let one = waiting.await.expect("ends").expect("its way is free");
-    bench.commit(one).await.expect("clean");
-    assert_eq!((bench.counter(0), bench.counter(1)), (1, 1));
+    let rejection = fixture.step(Some(second), increment(0)).await.err().expect("deadlock");
+    assert_eq!(rejection, Rejection::Deadlock);
+    let first = waiting.await.expect("task completes").expect("no longer blocked");
+    fixture.commit(first).await.expect("clean");
+    assert_eq!((fixture.counter(0), fixture.counter(1)), (1, 1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_transaction_ends_with_its_leadership() {
-    let bench = Bench::new(1).await;
-    let transaction = bench.step(None, increment(0)).await.expect("alone");
-    bench.elect(2, None);
-    let refusal = bench.commit(transaction).await.expect_err("its base may be gone");
-    assert_eq!(refusal, Refusal::LostBase);
-    assert_eq!(bench.counter(0), 0);
-    answer(bench.write(increment(0)).await);
-    bench.check_replica();
+    let fixture = Fixture::new(1).await;
+    let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
+    fixture.elect(2, None);
+    let rejection = fixture.commit(transaction).await.expect_err("its base may be gone");
+    assert_eq!(rejection, Rejection::LostBase);
+    assert_eq!(fixture.counter(0), 0);
+    expect_response(fixture.write(increment(0)).await);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_failed_statement_leaves_nothing() {
-    let bench = Bench::new(1).await;
-    let before = bench.replica.published().view.fingerprint();
+    let fixture = Fixture::new(1).await;
+    let before = fixture.replica.published().view.fingerprint();
     for _ in 0..3 {
-        let reply = bench.write(|draft| {
+        let reply = fixture.write(|draft| {
             done(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)])?;
             Err(failed(ErrorKind::Query, "half way"))
         });
-        assert!(answer(reply.await).outcome.is_err());
+        assert!(expect_response(reply.await).outcome.is_err());
     }
-    assert_eq!(bench.replica.published().view.fingerprint(), before);
-    answer(bench.write(create_node(3)).await);
-    assert_eq!(bench.replica.published().view.node_count(), 2);
-    bench.check_replica();
+    assert_eq!(fixture.replica.published().view.fingerprint(), before);
+    expect_response(fixture.write(create_node(3)).await);
+    assert_eq!(fixture.replica.published().view.node_count(), 2);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_long_statement_runs_on_the_pool_and_gets_through() {
-    let bench = Arc::new(Bench::new(1).await);
+async fn a_long_statement_commits_from_the_pool() {
+    let fixture = Arc::new(Fixture::new(1).await);
     // This takes too long for the writer. On the pool it is slow enough for other writes to interleave.
     let slow = timed_statement(Box::new(|draft, budget| {
         if budget.is_some() {
@@ -356,74 +371,80 @@ async fn a_long_statement_runs_on_the_pool_and_gets_through() {
         done(draft, reads([Read::Content(Entity::Node(NodeId(0)))]), effects)
     }));
     let long = tokio::spawn({
-        let bench = Arc::clone(&bench);
-        async move { bench.writer.run(JobKind::Write { statement: slow }).await }
+        let fixture = Arc::clone(&fixture);
+        async move { fixture.writer.run(JobKind::Write { statement: slow }).await }
     });
     let mut short = 0;
     while !long.is_finished() {
-        answer(bench.write(increment(0)).await);
+        expect_response(fixture.write(increment(0)).await);
         short += 1;
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
-    answer(long.await.expect("ends"));
-    assert_eq!(bench.counter(0), 100 + short, "no increment was lost");
-    assert_eq!(bench.replica.published().view.node_count(), 2);
-    bench.check_replica();
+    expect_response(long.await.expect("task completes"));
+    assert_eq!(fixture.counter(0), 100 + short, "no increment was lost");
+    assert_eq!(fixture.replica.published().view.node_count(), 2);
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_session_that_goes_away_frees_what_it_held() {
-    let bench = Arc::new(Bench::new(1).await);
-    let transaction = bench.step(None, increment(0)).await.expect("alone");
+async fn a_closed_session_releases_its_locks() {
+    let fixture = Arc::new(Fixture::new(1).await);
+    let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
     let parked = tokio::spawn({
-        let bench = Arc::clone(&bench);
-        async move { bench.step(None, increment(0)).await }
+        let fixture = Arc::clone(&fixture);
+        async move { fixture.step(None, increment(0)).await }
     });
     tokio::time::sleep(Duration::from_millis(20)).await;
     parked.abort();
-    bench.writer.end(transaction.id());
-    let next = bench.step(None, increment(0)).await.expect("nobody holds the counter");
-    bench.commit(next).await.expect("clean");
-    assert_eq!(bench.counter(0), 1);
+    fixture.writer.end(transaction.id());
+    let next = fixture.step(None, increment(0)).await.expect("the counter is unlocked");
+    fixture.commit(next).await.expect("clean");
+    assert_eq!(fixture.counter(0), 1);
 }
 
 /// A lock deduplicates lookups across statements. With too many it would escalate to the whole index.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_long_transaction_locks_what_it_has_looked_up_and_no_more() {
-    let bench = Bench::new(1).await;
+async fn a_long_transaction_locks_only_its_lookups() {
+    let fixture = Fixture::new(1).await;
     let mut transaction = None;
     for value in 0..150 {
-        transaction = Some(bench.step(transaction, merge(value)).await.expect("nobody is in its way"));
+        transaction = Some(fixture.step(transaction, merge(value)).await.expect("no lock conflict"));
     }
-    let passes = tokio::time::timeout(Duration::from_secs(1), bench.write(create_node(1_000))).await;
-    assert!(answer(passes.expect("it waited for a lock on another value")).outcome.is_ok());
-    bench.commit(transaction.expect("it has begun")).await.expect("nothing that it has read has changed");
-    bench.check_replica();
+    let passes = tokio::time::timeout(Duration::from_secs(1), fixture.write(create_node(1_000))).await;
+    assert!(expect_response(passes.expect("it waited for a lock on another value")).outcome.is_ok());
+    fixture
+        .commit(transaction.expect("open transaction"))
+        .await
+        .expect("nothing that it has read has changed");
+    fixture.check_replica();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn new_names_do_not_make_their_own_transaction_stale() {
-    let bench = Bench::new(0).await;
+    let fixture = Fixture::new(0).await;
     let name_and_create = |draft: &mut Draft| {
         let name = Effect::CreateToken { kind: TokenKind::PropertyKey, id: 1, name: Arc::from("new") };
         done(draft, reads([Read::AllNodes]), vec![name, create(draft.next_node_id(), 1)])
     };
-    let transaction = bench.step(None, name_and_create).await.expect("alone");
-    assert!(bench.replica.published().view.property_key("new").is_some(), "names are given at once");
-    bench.commit(transaction).await.expect("only its own names came between");
-    let again = |draft: &mut Draft| {
+    let transaction = fixture.step(None, name_and_create).await.expect("no conflict");
+    assert!(
+        fixture.replica.published().view.property_key("new").is_some(),
+        "tokens are committed immediately"
+    );
+    fixture.commit(transaction).await.expect("only its own tokens were committed");
+    let retried = |draft: &mut Draft| {
         let name = Effect::CreateToken { kind: TokenKind::PropertyKey, id: 2, name: Arc::from("newer") };
         done(draft, reads([Read::AllNodes]), vec![name, create(draft.next_node_id(), 1)])
     };
-    let given_up = bench.step(None, again).await.expect("alone");
-    bench.writer.end(given_up.id());
-    answer(bench.write(create_node(2)).await);
-    let view = bench.replica.published().view.clone();
+    let submit_error = fixture.step(None, retried).await.expect("no conflict");
+    fixture.writer.end(submit_error.id());
+    expect_response(fixture.write(create_node(2)).await);
+    let view = fixture.replica.published().view.clone();
     assert!(
         view.property_key("newer").is_some() && view.node_count() == 2,
-        "the name stays, the node does not come"
+        "the token remains, but the node is not created"
     );
-    bench.check_replica();
+    fixture.check_replica();
 }
 
 /// Whether a write moves to the pool depends on the speed of the machine, but its transaction number must
@@ -431,8 +452,8 @@ async fn new_names_do_not_make_their_own_transaction_stale() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_write_on_the_pool_is_one_transaction_with_its_new_names() {
     for other_writes in [0, 1] {
-        let bench = Arc::new(Bench::new(1).await);
-        let before = bench.replica.published().view.transaction_number();
+        let fixture = Arc::new(Fixture::new(1).await);
+        let before = fixture.replica.published().view.transaction_number();
         let on_pool = Arc::new(std::sync::Barrier::new(2));
         let meet = || {
             let on_pool = Arc::clone(&on_pool);
@@ -452,31 +473,31 @@ async fn a_write_on_the_pool_is_one_transaction_with_its_new_names() {
             }
         }));
         let long = tokio::spawn({
-            let bench = Arc::clone(&bench);
-            async move { bench.writer.run(JobKind::Write { statement }).await }
+            let fixture = Arc::clone(&fixture);
+            async move { fixture.writer.run(JobKind::Write { statement }).await }
         });
         meet().await.expect("the statement has begun on the pool");
         for _ in 0..other_writes {
-            answer(bench.write(increment(0)).await);
+            expect_response(fixture.write(increment(0)).await);
         }
-        meet().await.expect("the statement goes on");
-        answer(long.await.expect("ends"));
-        let view = bench.replica.published().view.clone();
+        meet().await.expect("the statement continues");
+        expect_response(long.await.expect("task completes"));
+        let view = fixture.replica.published().view.clone();
         assert!(view.property_key("new").is_some() && view.node_count() == 2);
         assert_eq!(view.transaction_number(), before + other_writes + 1);
-        bench.check_replica();
+        fixture.check_replica();
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_writer_that_opens_again_does_not_give_an_id_twice() {
-    let bench = Bench::new(0).await;
-    let lost = bench.step(None, create_node(1)).await.expect("alone");
+async fn a_reopened_writer_does_not_reuse_ids() {
+    let fixture = Fixture::new(0).await;
+    let lost = fixture.step(None, create_node(1)).await.expect("no conflict");
     // The rejection makes the writer reopen under the same leader and rerun the write.
-    bench.next(&[Fortune::Refuse]);
-    answer(bench.write(create_node(2)).await);
-    assert!(matches!(bench.commit(lost).await, Err(Refusal::LostBase)));
-    let view = bench.replica.published().view.clone();
+    fixture.next(&[ProposalScript::Reject]);
+    expect_response(fixture.write(create_node(2)).await);
+    assert!(matches!(fixture.commit(lost).await, Err(Rejection::LostBase)));
+    let view = fixture.replica.published().view.clone();
     assert!(view.node_count() == 1 && !view.node_exists(NodeId(0)), "the lost transaction had the id 0");
-    bench.check_replica();
+    fixture.check_replica();
 }

@@ -17,7 +17,8 @@ pub struct ArrowBody {
 impl ArrowBody {
     pub fn new(names: &[Arc<str>], column_types: &[(String, String)]) -> Result<Self, Failure> {
         let encoder = ArrowEncoder::new(names, column_types);
-        let encoder = encoder.map_err(|why| Failure::invalid_request(format!("`columnTypes`: {why}.")))?;
+        let encoder =
+            encoder.map_err(|reason| Failure::invalid_request(format!("`columnTypes`: {reason}.")))?;
         Ok(Self { encoder })
     }
 
@@ -37,7 +38,8 @@ impl ArrowBody {
         out: &mut Vec<u8>,
         memory: &mut OutputMemory,
     ) -> Result<(), Failure> {
-        let failed = |why| Failure::new(codes::TYPE_ERROR, gql::INVALID_VALUE_TYPE, format!("The {why}."));
+        let failed =
+            |reason| Failure::new(codes::TYPE_ERROR, gql::INVALID_VALUE_TYPE, format!("The {reason}."));
         let bytes = self.encoder.encode(is_last, memory).map_err(failed)?;
         memory.grow(out, bytes.len())?;
         out.extend(bytes);

@@ -27,7 +27,7 @@ pub enum Ending {
     Failed(Failure),
 }
 
-pub struct AnswerDocument {
+pub struct ResponseDocument {
     pub format: Format,
     step: TransactionStep,
     /// The URL of the transaction, in the transactional API.
@@ -54,7 +54,7 @@ struct ResultInProgress {
     has_records: bool,
 }
 
-impl AnswerDocument {
+impl ResponseDocument {
     pub fn new(format: Format, step: TransactionStep, url: Option<String>) -> Self {
         Self {
             format,
@@ -97,7 +97,7 @@ impl AnswerDocument {
             status @ (StatusCode::NOT_FOUND | StatusCode::UNAUTHORIZED) if self.is_transactional() => status,
             _ if self.is_transactional() => StatusCode::OK,
             status => {
-                *self = Self::new(self.format.of_failure(), self.step, None);
+                *self = Self::new(self.format.for_error(), self.step, None);
                 status
             }
         }
@@ -185,7 +185,7 @@ impl AnswerDocument {
         }
         let Some(ResultInProgress { contents, first_ms, .. }) = self.open.take() else { return };
         if self.is_transactional() {
-            let keys = summary.map(|summary| summary::of_transactional_api(summary, contents.counters));
+            let keys = summary.map(|summary| summary::for_transactional_api(summary, contents.counters));
             self.notifications.extend_from_slice(summary.map_or(&[], summary::notifications));
             if self.notifications.len() > NOTIFICATIONS_MAX {
                 self.notifications.truncate(NOTIFICATIONS_MAX);
@@ -194,7 +194,7 @@ impl AnswerDocument {
             self.writer().raw("]");
             self.write_keys(",", &keys.unwrap_or_default());
         } else {
-            let keys = summary.map(|summary| summary::of_query_api(summary, first_ms, contents.counters));
+            let keys = summary.map(|summary| summary::for_query_api(summary, first_ms, contents.counters));
             self.last_keys = keys.unwrap_or_default();
             let end = if self.format.has_lines { "" } else { "]}" };
             self.writer().raw(end);

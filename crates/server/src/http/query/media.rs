@@ -45,7 +45,7 @@ impl Format {
     }
 
     /// Returns the format for an error-only response.
-    pub fn of_failure(self) -> Self {
+    pub fn for_error(self) -> Self {
         if self.is_arrow() { Self::plain(Api::Query) } else { self }
     }
 
@@ -73,7 +73,7 @@ impl Format {
     }
 
     /// Returns the request body's format. An HTML form cannot send any of these.
-    pub(super) fn of_body(api: Api, headers: &HeaderMap) -> Result<Self, Rejection> {
+    pub(super) fn from_content_type(api: Api, headers: &HeaderMap) -> Result<Self, Rejection> {
         Self::named(api, header(headers, CONTENT_TYPE))
             .filter(|format| !format.has_lines && !format.is_arrow())
             .ok_or_else(|| {

@@ -35,15 +35,15 @@ use samyama_session::limits::CLOSE_GRACE;
 use samyama_session::shares::address_slots::AddressSlot;
 use samyama_session::shares::connections::{ClientConnection, Connections};
 
-use self::document::AnswerDocument;
+use self::document::ResponseDocument;
 use self::media::Format;
-use self::output::{AnswerStream, RequestMemory, refusal};
+use self::output::{RequestMemory, ResponseStream, failure_response};
 use self::request::QueryRequest;
 use self::run::{Exchange, QuerySession};
 use self::transactions::{OpenTransactions, Owner};
 use super::access::RequestOrigin;
 use super::routes::{Api, Endpoint, Route, TransactionStep};
-use super::{Answer, Handlers, header};
+use super::{Handlers, HttpResponse, header};
 use crate::limits::HTTP_CONNECTIONS_MAX;
 use crate::starting::Starting;
 use crate::statements::{ConnectionBackend, MeteredBackend};
@@ -61,7 +61,7 @@ pub struct Queries {
 pub struct HttpClient {
     pub peer: Option<SocketAddr>,
     pub slot: AddressSlot,
-    pub logged_on: Mutex<Option<Arc<ClientConnection>>>,
+    pub logged_in: Mutex<Option<Arc<ClientConnection>>>,
 }
 
 impl HttpClient {
@@ -71,7 +71,7 @@ impl HttpClient {
         let mut was_revoked = false;
         loop {
             tokio::time::sleep(CLOSE_GRACE / 2).await;
-            let is_revoked = self.logged_on.lock().as_ref().is_some_and(|connection| connection.is_revoked());
+            let is_revoked = self.logged_in.lock().as_ref().is_some_and(|connection| connection.is_revoked());
             if std::mem::replace(&mut was_revoked, is_revoked) && is_revoked {
                 return;
             }
@@ -102,8 +102,8 @@ impl Queries {
         Self { backend, connections, body_bytes_max, transactions: Arc::default() }
     }
 
-    async fn log_on(&self, client: &HttpClient, head: &Parts, auth: Auth) -> Result<QuerySession, Failure> {
-        let was_logged_on = client.logged_on.lock().take().is_some();
+    async fn log_in(&self, client: &HttpClient, head: &Parts, auth: Auth) -> Result<QuerySession, Failure> {
+        let was_logged_in = client.logged_in.lock().take().is_some();
         let connection = self.connections.arrive(client.peer);
         let backend =
             ConnectionBackend { shared: Arc::clone(&self.backend), connection: Arc::clone(&connection) };
@@ -115,15 +115,15 @@ impl Queries {
             routing: None,
             forwarded_by: None,
         });
-        let logged_on = connection.slot.unless_closed(Box::pin(session.authenticate(auth))).await;
-        if was_logged_on && !matches!(logged_on, Some(Ok(_))) {
+        let logged_in = connection.slot.unless_closed(Box::pin(session.authenticate(auth))).await;
+        if was_logged_in && !matches!(logged_in, Some(Ok(_))) {
             client.slot.reacquire(HTTP_CONNECTIONS_MAX);
         }
-        logged_on.unwrap_or_else(|| {
-            let why = "Too many concurrent logins. Retry the request.";
-            Err(Failure::new(codes::NO_THREADS_AVAILABLE, gql::LIMIT_REACHED, why))
+        logged_in.unwrap_or_else(|| {
+            let reason = "Too many concurrent logins. Retry the request.";
+            Err(Failure::new(codes::NO_THREADS_AVAILABLE, gql::LIMIT_REACHED, reason))
         })?;
-        *client.logged_on.lock() = Some(Arc::clone(&connection));
+        *client.logged_in.lock() = Some(Arc::clone(&connection));
         client.slot.release();
         // The task's scheduling class is only known after login.
         connection.yield_if_limited().await;
@@ -132,36 +132,36 @@ impl Queries {
 }
 
 /// Handles a request during startup.
-pub fn while_starting(starting: &Starting, endpoint: Endpoint, headers: &HeaderMap) -> Answer {
+pub fn while_starting(starting: &Starting, endpoint: Endpoint, headers: &HeaderMap) -> HttpResponse {
     let format = Format::accepted(endpoint.api, headers).unwrap_or(Format::plain(endpoint.api));
-    let why = format!("The node is starting: {}. Nothing was done.", starting.describe());
-    let failure = Failure::new(codes::DATABASE_UNAVAILABLE, gql::DATABASE_UNAVAILABLE, why);
-    refusal(format, StatusCode::SERVICE_UNAVAILABLE, &failure)
+    let reason = format!("The node is starting: {}. Nothing was done.", starting.describe());
+    let failure = Failure::new(codes::DATABASE_UNAVAILABLE, gql::DATABASE_UNAVAILABLE, reason);
+    failure_response(format, StatusCode::SERVICE_UNAVAILABLE, &failure)
 }
 
 /// Handles a request. `variables` is the name of the database, followed by a slash and the id of the
 /// transaction if there is one.
-pub async fn answer(
+pub async fn respond(
     handlers: &Handlers,
     client: &HttpClient,
     endpoint: Endpoint,
     variables: &str,
     request: Request<Incoming>,
-) -> Answer {
+) -> HttpResponse {
     let format = Format::accepted(endpoint.api, request.headers());
     let fallback = Format::plain(endpoint.api);
-    let format_of_errors = *format.as_ref().unwrap_or(&fallback);
+    let error_format = *format.as_ref().unwrap_or(&fallback);
     let (database, id) = variables.split_once('/').unwrap_or((variables, ""));
     let begun = async { begin(handlers, client, (endpoint, format?), (database, id), request).await };
     match begun.await {
-        Ok(answer) => answer,
+        Ok(response) => response,
         Err(Rejection { status, failure }) => {
-            let mut answer = refusal(format_of_errors, status, &failure);
+            let mut response = failure_response(error_format, status, &failure);
             // An unauthenticated client releases its slot.
-            if client.logged_on.lock().is_none() {
-                answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            if client.logged_in.lock().is_none() {
+                response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
-            answer
+            response
         }
     }
 }
@@ -173,12 +173,12 @@ async fn begin(
     (endpoint, format): (Endpoint, Format),
     (database, id): (&str, &str),
     request: Request<Incoming>,
-) -> Result<Answer, Rejection> {
+) -> Result<HttpResponse, Rejection> {
     let origin = RequestOrigin::of(&request, Route::Query(endpoint), client.peer);
-    origin.check_trust(handlers).map_err(|why| Rejection::invalid(StatusCode::FORBIDDEN, why))?;
+    origin.check_trust(handlers).map_err(|reason| Rejection::invalid(StatusCode::FORBIDDEN, reason))?;
     let (queries, (head, body), auth) = (&handlers.queries, request.into_parts(), origin.credentials());
     let scheme = Arc::clone(&auth.scheme);
-    let own = queries.log_on(client, &head, auth).await?;
+    let own = queries.log_in(client, &head, auth).await?;
     let name = percent_decode_str(database).decode_utf8();
     let name: Arc<str> =
         name.map_err(|_| Failure::invalid_request("The name of the database is not UTF-8."))?.into();
@@ -200,8 +200,8 @@ async fn begin(
     let url = transaction.as_ref().filter(|_| endpoint.api == Api::Transactional).map(|handle| {
         format!("{}://{}/db/{database}/tx/{}", handlers.scheme(), header(&head.headers, HOST), handle.id)
     });
-    let (output, answer) = AnswerStream::new(AnswerDocument::new(format, endpoint.step, url), memory);
+    let (output, response) = ResponseStream::new(ResponseDocument::new(format, endpoint.step, url), memory);
     Arc::clone(&session.connection)
         .spawn(Exchange { step: endpoint.step, request, transaction, output }.run(session));
-    Ok(answer.await)
+    Ok(response.await)
 }

@@ -20,9 +20,9 @@ use samyama_session::run::copy_row;
 use samyama_session::shares::connections::ClientConnection;
 use tokio::sync::{mpsc, oneshot};
 
-use super::document::{AnswerDocument, Ending};
+use super::document::{Ending, ResponseDocument};
 use super::media::Format;
-use crate::http::Answer;
+use crate::http::HttpResponse;
 use crate::http::access::BASIC_CHALLENGE;
 use crate::http::routes::TransactionStep;
 
@@ -53,8 +53,8 @@ impl Drop for RequestMemory {
 /// The response status and headers, plus the body if it is complete.
 type Head = Response<Option<Bytes>>;
 
-pub struct AnswerStream {
-    pub document: AnswerDocument,
+pub struct ResponseStream {
+    pub document: ResponseDocument,
     /// None once the first chunk has been sent.
     head: Option<oneshot::Sender<Head>>,
     /// The chunks, and then None.
@@ -65,7 +65,7 @@ pub struct AnswerStream {
     is_broken: bool,
 }
 
-fn head(document: &AnswerDocument, status: StatusCode, body: Option<Bytes>) -> Head {
+fn head(document: &ResponseDocument, status: StatusCode, body: Option<Bytes>) -> Head {
     let mut head = Response::new(body);
     *head.status_mut() = status;
     head.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(document.format.media_type));
@@ -80,27 +80,30 @@ fn head(document: &AnswerDocument, status: StatusCode, body: Option<Bytes>) -> H
 }
 
 /// Returns an error-only response.
-pub fn refusal(format: Format, status: StatusCode, failure: &Failure) -> Answer {
-    let mut document = AnswerDocument::new(format.of_failure(), TransactionStep::AutoCommit, None);
+pub fn failure_response(format: Format, status: StatusCode, failure: &Failure) -> HttpResponse {
+    let mut document = ResponseDocument::new(format.for_error(), TransactionStep::AutoCommit, None);
     document.finish(&Ending::Failed(failure.clone()));
     head(&document, status, None).map(|_| Either::Left(Full::from(document.buffer)))
 }
 
 fn cut_off() -> Failure {
-    let why = "The request was aborted: its user was dropped or suspended, or no memory was left for its \
+    let reason = "The request was aborted: its user was dropped or suspended, or no memory was left for its \
          response. It may or may not have been committed.";
-    Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, why)
+    Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, reason)
 }
 
-impl AnswerStream {
+impl ResponseStream {
     /// Returns the output handle for the request task, and the corresponding response.
-    pub fn new(mut document: AnswerDocument, memory: RequestMemory) -> (Self, impl Future<Output = Answer>) {
+    pub fn new(
+        mut document: ResponseDocument,
+        memory: RequestMemory,
+    ) -> (Self, impl Future<Output = HttpResponse>) {
         document.memory = memory.connection.output_memory();
         let ((head, sent_head), (chunks, sent_chunks)) = (oneshot::channel::<Head>(), mpsc::channel(1));
         let format = document.format;
-        let answer = async move {
+        let response = async move {
             let Ok(head) = sent_head.await else {
-                return refusal(format, StatusCode::INTERNAL_SERVER_ERROR, &cut_off());
+                return failure_response(format, StatusCode::INTERNAL_SERVER_ERROR, &cut_off());
             };
             head.map(|whole| match whole {
                 Some(whole) => Either::Left(Full::new(whole)),
@@ -112,7 +115,7 @@ impl AnswerStream {
         let reader = RecordReader::new(Arc::new(BundledZones));
         (
             Self { document, head: Some(head), chunks, _request_memory: memory, reader, is_broken: false },
-            answer,
+            response,
         )
     }
 
@@ -178,7 +181,7 @@ async fn next_frame(mut chunks: Chunks) -> io::Result<Option<(Frame<Bytes>, Chun
     Ok(chunk.map(|chunk| (Frame::data(chunk), chunks)))
 }
 
-impl RecordSink for AnswerStream {
+impl RecordSink for ResponseStream {
     fn record(&mut self, values: &[Value], entities: &dyn Entities) {
         self.document.record(|memory| copy_row(values, entities, memory).ok());
     }

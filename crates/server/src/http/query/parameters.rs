@@ -37,9 +37,9 @@ fn value_at(json: Json, notation: Notation, depth: usize) -> Result<Value, Strin
         ("", scalar) | ("Null", scalar @ Json::Null) | ("Boolean", scalar @ Json::Bool(_)) => {
             from_json(scalar)
         }
-        ("Integer" | "Float", Json::Number(number)) => of_text(&name, &number.to_string()),
+        ("Integer" | "Float", Json::Number(number)) => parse_string(&name, &number.to_string()),
         ("Vector", Json::Object(parts)) => vector(&parts),
-        (_, Json::String(text)) => of_text(&name, &text),
+        (_, Json::String(text)) => parse_string(&name, &text),
         _ => Err(format!("Invalid `_value` for a parameter of type `{name}`.")),
     }
 }
@@ -56,7 +56,7 @@ fn split(json: Json) -> Result<(String, Json), String> {
     Err(r#"In typed JSON, each value is an object such as {"$type": "Integer", "_value": "1"}."#.into())
 }
 
-fn of_text(name: &str, text: &str) -> Result<Value, String> {
+fn parse_string(name: &str, text: &str) -> Result<Value, String> {
     let temporal = |function| parse_temporal(function, text, None).ok();
     let value = match name {
         "String" => Some(text.into()),
@@ -102,8 +102,9 @@ fn vector(parts: &JsonObject) -> Result<Value, String> {
         );
     };
     let number_type = if name.starts_with("INT") { "Integer" } else { "Float" };
-    let number =
-        |json: &Json| of_text(number_type, &json.as_str().map_or_else(|| json.to_string(), str::to_owned));
+    let number = |json: &Json| {
+        parse_string(number_type, &json.as_str().map_or_else(|| json.to_string(), str::to_owned))
+    };
     let numbers = texts.iter().map(number).collect::<Result<Vec<_>, _>>()?;
-    TypedVector::from_numbers(coordinate_type, &numbers).map(Value::from).map_err(|why| why.to_string())
+    TypedVector::from_numbers(coordinate_type, &numbers).map(Value::from).map_err(|reason| reason.to_string())
 }

@@ -109,10 +109,10 @@ pub(super) async fn read_body(
         };
         let Some(data) = frame.data_ref() else { continue };
         if bytes.len() + data.len() > bytes_max {
-            let why = format!(
+            let reason = format!(
                 "The body has more than {bytes_max} bytes (limits.message_bytes_max). Send less at a time."
             );
-            return Err(Rejection::invalid(StatusCode::PAYLOAD_TOO_LARGE, why));
+            return Err(Rejection::invalid(StatusCode::PAYLOAD_TOO_LARGE, reason));
         }
         if !memory.add(data.len() + parsed_bytes(data)) {
             return Err(Failure::out_of_memory().into());
@@ -147,11 +147,11 @@ fn shared(strings: Option<Vec<String>>) -> Vec<Arc<str>> {
 impl QueryBody {
     /// Rejects options that the response format cannot support. An Arrow response can fail after its
     /// statement succeeds and cannot carry a bookmark or transaction, so the statement must be read-only.
-    fn for_answer(self, answer: Format, step: TransactionStep) -> Result<Self, String> {
-        if !answer.is_arrow() {
-            let why = "`columnTypes` applies only to Arrow responses. Send the header Accept: \
+    fn check_response_format(self, response: Format, step: TransactionStep) -> Result<Self, String> {
+        if !response.is_arrow() {
+            let reason = "`columnTypes` applies only to Arrow responses. Send the header Accept: \
                  application/vnd.apache.arrow.stream.";
-            return if self.column_types.is_some() { Err(why.into()) } else { Ok(self) };
+            return if self.column_types.is_some() { Err(reason.into()) } else { Ok(self) };
         }
         let may_write = !self.access_mode.as_deref().map_or(Ok(true), is_read_only)?;
         if step != TransactionStep::AutoCommit || may_write || self.include_counters == Some(true) {
@@ -168,22 +168,22 @@ impl QueryBody {
 impl QueryRequest {
     pub(super) fn parse(
         endpoint: Endpoint,
-        answer: Format,
+        response: Format,
         headers: &HeaderMap,
         body: &[u8],
     ) -> Result<Self, Rejection> {
         let format = if body.is_empty() {
             Format::plain(endpoint.api)
         } else {
-            Format::of_body(endpoint.api, headers)?
+            Format::from_content_type(endpoint.api, headers)?
         };
         let mut request = match endpoint.api {
             Api::Query => decode(body)
-                .and_then(|body: QueryBody| body.for_answer(answer, endpoint.step))
-                .and_then(|body| Self::of_query_api(endpoint.step, format.notation, body))
+                .and_then(|body: QueryBody| body.check_response_format(response, endpoint.step))
+                .and_then(|body| Self::from_query_api(endpoint.step, format.notation, body))
                 .map_err(Failure::invalid_request)?,
-            Api::Transactional => Self::of_transactional_api(endpoint.step, headers, body)
-                .map_err(|why| Failure::new(codes::INVALID_FORMAT, gql::PROTOCOL_ERROR, why))?,
+            Api::Transactional => Self::from_transactional_api(endpoint.step, headers, body)
+                .map_err(|reason| Failure::new(codes::INVALID_FORMAT, gql::PROTOCOL_ERROR, reason))?,
         };
         if endpoint.step == TransactionStep::Rollback && !request.statements.is_empty() {
             return Err(Failure::invalid_request("A rollback request cannot contain statements.").into());
@@ -192,8 +192,8 @@ impl QueryRequest {
         Ok(request)
     }
 
-    fn of_query_api(step: TransactionStep, notation: Notation, body: QueryBody) -> Result<Self, String> {
-        let of_transaction = [
+    fn from_query_api(step: TransactionStep, notation: Notation, body: QueryBody) -> Result<Self, String> {
+        let transaction_options = [
             ("accessMode", body.access_mode.is_some()),
             ("bookmarks", body.bookmarks.is_some()),
             ("impersonatedUser", body.impersonated_user.is_some()),
@@ -201,7 +201,7 @@ impl QueryRequest {
             ("txMetadata", body.tx_metadata.is_some()),
             ("notificationsFilter", body.notifications_filter.is_some()),
         ];
-        if let Some((key, _)) = of_transaction.iter().find(|(_, is_given)| *is_given && !step.begins()) {
+        if let Some((key, _)) = transaction_options.iter().find(|(_, is_given)| *is_given && !step.begins()) {
             return Err(format!(
                 "`{key}` applies to a whole transaction. Send it with the request that begins one."
             ));
@@ -237,7 +237,11 @@ impl QueryRequest {
 
     /// Reads a request of the transactional API, which has the options of a transaction in headers. Its clients send the same
     /// headers with each request.
-    fn of_transactional_api(step: TransactionStep, headers: &HeaderMap, body: &[u8]) -> Result<Self, String> {
+    fn from_transactional_api(
+        step: TransactionStep,
+        headers: &HeaderMap,
+        body: &[u8],
+    ) -> Result<Self, String> {
         let given = decode::<TransactionalBody>(body)?.statements.unwrap_or_default();
         if given.len() > HTTP_STATEMENTS_MAX {
             return Err(format!(
@@ -246,13 +250,13 @@ impl QueryRequest {
             ));
         }
         let mut request = Self::default();
-        for one in given {
-            let names = one
+        for requested in given {
+            let names = requested
                 .result_data_contents
                 .filter(|names| !names.is_empty())
                 .unwrap_or_else(|| vec!["row".into()]);
             let mut contents =
-                ResultContents { counters: one.include_stats == Some(true), ..Default::default() };
+                ResultContents { counters: requested.include_stats == Some(true), ..Default::default() };
             for name in names {
                 match name.to_ascii_lowercase().as_str() {
                     "row" => contents.rows = true,
@@ -265,8 +269,8 @@ impl QueryRequest {
                 }
             }
             request.statements.push(RequestedStatement::new(
-                one.statement,
-                one.parameters,
+                requested.statement,
+                requested.parameters,
                 Notation::Plain,
                 contents,
             )?);

@@ -10,7 +10,7 @@ use samyama_graph::Value;
 use samyama_session::shares::connections::ClientConnection;
 
 use super::document::Ending;
-use super::output::AnswerStream;
+use super::output::ResponseStream;
 use super::request::{QueryRequest, RequestedStatement};
 use super::transactions::TransactionHandle;
 use crate::http::routes::TransactionStep;
@@ -29,7 +29,7 @@ pub struct Exchange {
     pub request: QueryRequest,
     /// None if the transaction begins and ends with this request.
     pub transaction: Option<TransactionHandle>,
-    pub output: AnswerStream,
+    pub output: ResponseStream,
 }
 
 impl Exchange {
@@ -37,11 +37,11 @@ impl Exchange {
     /// transaction and aborts the response.
     pub async fn run(self, session: QuerySession) {
         let connection = Arc::clone(&session.connection);
-        let answering = pin!(self.answer(session));
-        connection.slot.unless_closed(contained_future(answering)).await;
+        let handler = pin!(self.respond(session));
+        connection.slot.unless_closed(contained_future(handler)).await;
     }
 
-    async fn answer(mut self, mut session: QuerySession) {
+    async fn respond(mut self, mut session: QuerySession) {
         let (interrupt, closed) = (session.session.interrupter(), self.output.closed());
         let outcome = {
             let mut calls = pin!(self.call(&mut session.session));

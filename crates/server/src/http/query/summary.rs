@@ -47,7 +47,7 @@ pub fn notifications(summary: &Map) -> &[Value] {
 }
 
 /// Returns the Query API's summary fields. `first_ms` is the duration of RUN.
-pub fn of_query_api(summary: &Map, first_ms: Option<Value>, with_counters: bool) -> Map {
+pub fn for_query_api(summary: &Map, first_ms: Option<Value>, with_counters: bool) -> Map {
     let entries = [
         ("counters", with_counters.then(|| counters(summary, 1))),
         ("notifications", summary.get("notifications").cloned()),
@@ -61,7 +61,7 @@ pub fn of_query_api(summary: &Map, first_ms: Option<Value>, with_counters: bool)
 }
 
 /// Returns the transactional API's summary fields.
-pub fn of_transactional_api(summary: &Map, with_counters: bool) -> Map {
+pub fn for_transactional_api(summary: &Map, with_counters: bool) -> Map {
     let plan = summary.get("plan").or_else(|| summary.get("profile"));
     let entries = [
         ("stats", with_counters.then(|| counters(summary, 2))),

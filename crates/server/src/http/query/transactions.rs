@@ -65,20 +65,20 @@ impl OpenTransactions {
 }
 
 fn not_found(id: &str, api: Api) -> Rejection {
-    let why = format!(
+    let reason = format!(
         "Transaction with Id: \"{id:.40}\" was not found. It has ended, was rolled back after {} seconds without a request, or belongs \
          to another user, database or node. All requests of a transaction must go to the same node.",
         HTTP_TRANSACTION_IDLE_TIMEOUT.as_secs()
     );
     match api {
-        Api::Query => Rejection::invalid(StatusCode::NOT_FOUND, why),
-        Api::Transactional => Failure::new(codes::TRANSACTION_NOT_FOUND, gql::TERMINATED, why).into(),
+        Api::Query => Rejection::invalid(StatusCode::NOT_FOUND, reason),
+        Api::Transactional => Failure::new(codes::TRANSACTION_NOT_FOUND, gql::TERMINATED, reason).into(),
     }
 }
 
 fn in_use() -> Rejection {
-    let why = "Another request is using this transaction. Wait for its response.";
-    let failure = Failure::new(codes::TRANSACTION_ACCESSED_CONCURRENTLY, gql::CONFLICT, why);
+    let reason = "Another request is using this transaction. Wait for its response.";
+    let failure = Failure::new(codes::TRANSACTION_ACCESSED_CONCURRENTLY, gql::CONFLICT, reason);
     Rejection { status: StatusCode::CONFLICT, failure }
 }
 

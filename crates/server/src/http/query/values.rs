@@ -104,7 +104,7 @@ impl JsonWriter<'_> {
                 match self.notation {
                     Notation::Typed => self.string(&text),
                     Notation::Plain => self.string(text.split('[').next().unwrap_or_default()),
-                    Notation::Transactional => self.string(&as_java_writes(&text)),
+                    Notation::Transactional => self.string(&to_java_format(&text)),
                 }
             }
             other => self.string(&to_text(other)),
@@ -130,14 +130,14 @@ impl JsonWriter<'_> {
                 self.raw(key(r#","labels":"#, r#","_labels":"#)).strings(&node.labels);
                 &node.properties
             }
-            Copied::Relationship(one) => {
+            Copied::Relationship(relationship) => {
                 self.raw(key(r#"{"elementId":"#, r#"{"_element_id":"#)).string(&id);
                 self.raw(key(r#","startNodeElementId":"#, r#","_start_node_element_id":"#));
-                self.string(&node_id(one, one.start));
+                self.string(&node_id(relationship, relationship.start));
                 self.raw(key(r#","endNodeElementId":"#, r#","_end_node_element_id":"#))
-                    .string(&node_id(one, one.end));
-                self.raw(key(r#","type":"#, r#","_type":"#)).string(&one.type_name);
-                &one.properties
+                    .string(&node_id(relationship, relationship.end));
+                self.raw(key(r#","type":"#, r#","_type":"#)).string(&relationship.type_name);
+                &relationship.properties
             }
         };
         self.raw(key(r#","properties":"#, r#","_properties":"#)).map(properties).raw("}")
@@ -153,8 +153,8 @@ impl JsonWriter<'_> {
                 if point.z.is_some() { "Z " } else { "" }
             ));
         }
-        let authority = if name.starts_with("wgs") { "epsg" } else { "sr-org" };
-        let link = json!({"href": format!("https://spatialreference.org/ref/{authority}/{srid}/ogcwkt/"), "type": "ogcwkt"});
+        let lease = if name.starts_with("wgs") { "epsg" } else { "sr-org" };
+        let link = json!({"href": format!("https://spatialreference.org/ref/{lease}/{srid}/ogcwkt/"), "type": "ogcwkt"});
         let crs = json!({"srid": srid, "name": name, "type": "link", "properties": link});
         self.raw(r#"{"type":"Point","coordinates":"#).list(&numbers).raw(&format!(r#","crs":{crs}}}"#))
     }
@@ -193,7 +193,7 @@ impl JsonWriter<'_> {
                 return;
             }
             Copied::Node(_) => ("node", false),
-            Copied::Relationship(one) => ("relationship", one.type_name.is_empty()),
+            Copied::Relationship(relationship) => ("relationship", relationship.type_name.is_empty()),
         };
         let meta =
             json!({"id": copied.id(), "elementId": copied.element_id(), "type": kind, "deleted": is_deleted});
@@ -211,7 +211,7 @@ impl JsonWriter<'_> {
                 let id = part.element_id().unwrap_or_default();
                 match &**part {
                     Copied::Node(node) => _ = nodes.insert(id, node),
-                    Copied::Relationship(one) => _ = relationships.insert(id, one),
+                    Copied::Relationship(relationship) => _ = relationships.insert(id, relationship),
                     Copied::Path(_) => {}
                 }
             }
@@ -225,18 +225,18 @@ impl JsonWriter<'_> {
                 .map(&node.properties)
                 .raw("}");
         });
-        self.raw(r#","relationships":"#).each("[]", relationships, |writer, (id, one)| {
-            writer.raw(&format!(r#"{{"id":"{}","elementId":"#, one.id)).string(&id);
-            for (end, node) in [("start", one.start), ("end", one.end)] {
+        self.raw(r#","relationships":"#).each("[]", relationships, |writer, (id, relationship)| {
+            writer.raw(&format!(r#"{{"id":"{}","elementId":"#, relationship.id)).string(&id);
+            for (end, node) in [("start", relationship.start), ("end", relationship.end)] {
                 writer
                     .raw(&format!(r#","{end}Node":"{node}","{end}NodeElementId":"#))
-                    .string(&node_id(one, node));
+                    .string(&node_id(relationship, node));
             }
             writer
                 .raw(r#","type":"#)
-                .string(&one.type_name)
+                .string(&relationship.type_name)
                 .raw(r#","properties":"#)
-                .map(&one.properties)
+                .map(&relationship.properties)
                 .raw("}");
         });
         self.raw("}")
@@ -274,7 +274,7 @@ fn leaves(row: &[Value]) -> impl Iterator<Item = &Value> {
 }
 
 /// Reformats a time like Java's `toString`: omits zero seconds and uses 3, 6 or 9 fractional digits.
-fn as_java_writes(text: &str) -> String {
+fn to_java_format(text: &str) -> String {
     let Some((minutes, rest)) = text.find(':').map(|colon| text.split_at(colon + 3)) else {
         return text.to_owned();
     };

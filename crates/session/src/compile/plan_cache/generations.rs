@@ -75,12 +75,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_used_stays_and_bytes_are_bounded() {
+    fn hot_entries_survive_and_size_is_bounded() {
         let mut cache = Generations::new(100);
         cache.insert("kept", 0, 10);
         for i in 0..1_000 {
             cache.insert(Box::leak(i.to_string().into_boxed_str()) as &str, i, 10);
-            assert_eq!(cache.get("kept"), Some(0), "used between any two others, after {i}");
+            assert_eq!(cache.get("kept"), Some(0), "hot entry evicted after {i} inserts");
             assert!(cache.bytes() <= 120, "{} bytes are held", cache.bytes());
         }
         assert_eq!(cache.get("0"), None);

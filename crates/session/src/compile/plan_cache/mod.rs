@@ -39,7 +39,8 @@ use super::frontend::{CompileError, CompileRequest};
 use super::memory::{CompileMemory, reserve};
 use super::planner::Planner;
 use crate::limits::{
-    PLAN_BYTES_FREE, PLAN_BYTES_PER_BYTE, THREAD_PLAN_KEY_BYTES_MAX, THREAD_PLANS_MAX, THREAD_PLANS_QUESTIONS,
+    PLAN_BYTES_FREE, PLAN_BYTES_PER_BYTE, THREAD_PLAN_KEY_BYTES_MAX, THREAD_PLAN_LOOKUPS_MAX,
+    THREAD_PLANS_MAX,
 };
 use crate::shares::memory::TenantMemory;
 
@@ -73,7 +74,7 @@ impl Prepared {
         if self.notifications.is_empty() {
             return self;
         }
-        let notifications = notifications::holding(&self.notifications, graph);
+        let notifications = notifications::applicable(&self.notifications, graph);
         if Arc::ptr_eq(&notifications, &self.notifications) {
             return self;
         }
@@ -86,7 +87,7 @@ impl Prepared {
     }
 
     /// Returns a deep copy for one thread, which shares no reference counts with other threads.
-    fn apart(&self) -> Self {
+    fn deep_copy(&self) -> Self {
         let plan = Plan::decode(&self.document).map_or_else(|_| Arc::clone(&self.plan), Arc::new);
         Self { plan, fields: self.fields.iter().map(Arc::clone).collect(), ..self.clone() }
     }
@@ -97,7 +98,7 @@ impl Prepared {
 struct SharedPlan {
     plan: Arc<Plan>,
     document: Arc<[u8]>,
-    places: Arc<[notifications::NotificationPosition]>,
+    positions: Arc<[notifications::NotificationPosition]>,
     was_long: Arc<AtomicBool>,
 }
 
@@ -137,14 +138,14 @@ type CompilationKey = (TextKey, Option<Arc<str>>);
 /// A thread's recently used plans, checked before the shared cache without locks or contended counters. Keys
 /// include the cache id, so it can serve several databases.
 #[derive(Default)]
-struct Own {
+struct ThreadPlans {
     /// The number of lookups so far.
-    questions: u32,
+    lookups: u32,
     plans: HashMap<TextKey, Arc<Prepared>, FxBuildHasher>,
 }
 
 thread_local! {
-    static OWN: RefCell<Own> = RefCell::default();
+    static THREAD_PLANS: RefCell<ThreadPlans> = RefCell::default();
 }
 
 /// A compilation in progress, shared by concurrent requests for the same query.
@@ -204,18 +205,18 @@ impl PlanCache {
     }
 
     /// Returns the cached plan for this exact query text, if any.
-    pub fn remembered(&self, text: &Arc<str>, parameters: &Map, graph: &Graph) -> Option<Arc<Prepared>> {
+    pub fn cached(&self, text: &Arc<str>, parameters: &Map, graph: &Graph) -> Option<Arc<Prepared>> {
         let key = self.key(text, parameters, graph);
-        OWN.with_borrow_mut(|own| self.own(own, key)).map(|prepared| prepared.on(graph))
+        THREAD_PLANS.with_borrow_mut(|local| self.local(local, key)).map(|prepared| prepared.on(graph))
     }
 
     /// Returns the thread-local copy of a plan, creating it from the shared plan if needed.
-    fn own(&self, own: &mut Own, key: TextKey) -> Option<Arc<Prepared>> {
-        own.questions += 1;
-        if own.questions >= THREAD_PLANS_QUESTIONS {
-            *own = Own::default();
+    fn local(&self, local: &mut ThreadPlans, key: TextKey) -> Option<Arc<Prepared>> {
+        local.lookups += 1;
+        if local.lookups >= THREAD_PLAN_LOOKUPS_MAX {
+            *local = ThreadPlans::default();
         }
-        if let Some(prepared) = own.plans.get(&key) {
+        if let Some(prepared) = local.plans.get(&key) {
             self.metrics.hits_raw.add(1);
             return Some(Arc::clone(prepared));
         }
@@ -225,12 +226,12 @@ impl PlanCache {
         // saves.
         if key.memory_bytes() > THREAD_PLAN_KEY_BYTES_MAX
             || shared.memory_bytes > PLAN_BYTES_FREE
-            || own.plans.len() >= THREAD_PLANS_MAX
+            || local.plans.len() >= THREAD_PLANS_MAX
         {
             return Some(shared);
         }
-        let prepared = Arc::new(shared.apart());
-        own.plans.insert(key, Arc::clone(&prepared));
+        let prepared = Arc::new(shared.deep_copy());
+        local.plans.insert(key, Arc::clone(&prepared));
         Some(prepared)
     }
 
@@ -252,7 +253,7 @@ impl PlanCache {
         if let Some(shared) = self.stripped.lock().get(&stripped_key) {
             self.metrics.hits_stripped.fetch_add(1, Ordering::Relaxed);
             let prepared = Arc::new(assemble(&shared, text, &stripped, PlanSource::Cached));
-            self.remember_raw(key, &prepared);
+            self.cache_raw(key, &prepared);
             return Ok(prepared.on(graph));
         }
         self.metrics.misses.fetch_add(1, Ordering::Relaxed);
@@ -260,7 +261,7 @@ impl PlanCache {
         let compiling = self.compile_once(key, stripped_key, graph, stripped, payer);
         let Some(payer) = payer else { return compiling.await };
         let _reserved =
-            payer.reserve_compilation(bytes).await.map_err(|error| CompileError::of_limit(&error))?;
+            payer.reserve_compilation(bytes).await.map_err(|error| CompileError::from_limit_error(&error))?;
         compiling.await
     }
 
@@ -279,16 +280,16 @@ impl PlanCache {
         let result = flight
             .get_or_init(|| async {
                 let (plan, document) = self.compile(&key, &stripped, graph, payer).await?;
-                let places = notifications::places(plan.notifications(), &stripped.tokens);
+                let positions = notifications::positions(plan.notifications(), &stripped.tokens);
                 let bytes = document.len() * PLAN_BYTES_PER_BYTE;
-                let shared = SharedPlan { plan, document, places, was_long: Arc::default() };
+                let shared = SharedPlan { plan, document, positions, was_long: Arc::default() };
                 let prepared = Arc::new(assemble(&shared, &key.query, &stripped, PlanSource::Compiled));
                 if shared.plan.cacheable() {
                     if shared.plan.fits_other_literals() {
                         let bytes = bytes + key.memory_bytes() + size_of_val(&*stripped.template.literals);
                         self.stripped.lock().insert(stripped_key, shared, bytes);
                     }
-                    self.remember_raw(key.clone(), &prepared);
+                    self.cache_raw(key.clone(), &prepared);
                 }
                 Ok(prepared)
             })
@@ -330,7 +331,7 @@ impl PlanCache {
         compiled.map(|compiled| (compiled.plan, compiled.document))
     }
 
-    fn remember_raw(&self, key: TextKey, prepared: &Prepared) {
+    fn cache_raw(&self, key: TextKey, prepared: &Prepared) {
         let bytes = key.memory_bytes() + prepared.memory_bytes;
         let prepared = Prepared { source: PlanSource::Cached, ..prepared.clone() };
         self.raw.lock().insert(key, Arc::new(prepared), bytes);
@@ -360,12 +361,15 @@ impl PlanCache {
 /// Combines a shared plan with the query-specific data.
 fn assemble(shared: &SharedPlan, text: &str, stripped: &strip::Stripped, source: PlanSource) -> Prepared {
     let (plan, document) = (Arc::clone(&shared.plan), Arc::clone(&shared.document));
-    let notifications = notifications::placed(plan.notifications(), &shared.places, text, &stripped.tokens);
+    let notifications =
+        notifications::reposition(plan.notifications(), &shared.positions, text, &stripped.tokens);
     let fields: Arc<[Arc<str>]> =
         plan.columns().iter().map(|pieces| column_name(pieces, text, stripped)).collect();
-    let of_text = stripped.values.iter().map(value_bytes).chain(fields.iter().map(|name| name.len()));
+    let query_bytes = stripped.values.iter().map(value_bytes).chain(fields.iter().map(|name| name.len()));
     Prepared {
-        memory_bytes: size_of::<Prepared>() + document.len() * PLAN_BYTES_PER_BYTE + of_text.sum::<usize>(),
+        memory_bytes: size_of::<Prepared>()
+            + document.len() * PLAN_BYTES_PER_BYTE
+            + query_bytes.sum::<usize>(),
         plan,
         document,
         fields,

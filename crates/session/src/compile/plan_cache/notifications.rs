@@ -13,27 +13,27 @@ use samyama_graph::Graph;
 pub type NotificationPosition = (usize, usize);
 
 /// Returns the token-relative positions of the warnings in their original query.
-pub fn places(made: &[Notification], tokens: &[usize]) -> Arc<[NotificationPosition]> {
-    let place = |warning: &Notification| {
+pub fn positions(original: &[Notification], tokens: &[usize]) -> Arc<[NotificationPosition]> {
+    let position = |warning: &Notification| {
         let offset = usize::try_from(warning.offset).unwrap_or_default();
         let token = tokens.partition_point(|start| *start <= offset).saturating_sub(1);
         (token, offset - tokens.get(token).copied().unwrap_or_default())
     };
-    made.iter().map(place).collect()
+    original.iter().map(position).collect()
 }
 
 /// Returns the warnings, repositioned for another query.
-pub fn placed(
-    made: &[Notification],
-    places: &[NotificationPosition],
+pub fn reposition(
+    original: &[Notification],
+    positions: &[NotificationPosition],
     text: &str,
     tokens: &[usize],
 ) -> Arc<[Notification]> {
-    let place = |(warning, (token, behind)): (&Notification, &NotificationPosition)| {
-        let offset = tokens.get(*token).copied().unwrap_or_default() + behind;
+    let position = |(warning, (token, token_offset)): (&Notification, &NotificationPosition)| {
+        let offset = tokens.get(*token).copied().unwrap_or_default() + token_offset;
         Notification { offset: offset as i64, ..warning.clone() }
     };
-    let mut notifications: Vec<_> = made.iter().zip(places).map(place).collect();
+    let mut notifications: Vec<_> = original.iter().zip(positions).map(position).collect();
     // Use a single pass, because a query can be megabytes long with thousands of warnings.
     let mut by_offset: Vec<_> = notifications.iter_mut().collect();
     by_offset.sort_by_key(|warning| warning.offset);
@@ -48,7 +48,7 @@ pub fn placed(
 }
 
 /// Returns the warnings that still hold for the graph.
-pub fn holding(notifications: &Arc<[Notification]>, graph: &Graph) -> Arc<[Notification]> {
+pub fn applicable(notifications: &Arc<[Notification]>, graph: &Graph) -> Arc<[Notification]> {
     let holds = |warning: &&Notification| {
         warning.unknown.as_ref().is_none_or(|unknown| !is_known(graph, unknown.kind, &unknown.name))
     };

@@ -44,14 +44,14 @@ pub struct Stripped {
 /// Returns an upper bound of the memory that [`strip`] needs, without lexing the text.
 pub fn memory_bytes(text: &str) -> usize {
     const LITERAL_BYTES: usize = size_of::<Value>() + 4 * size_of::<(usize, usize)>();
-    let of_token = |(before, byte): (u8, u8)| match byte {
+    let token_bytes = |(before, byte): (u8, u8)| match byte {
         _ if byte.is_ascii_whitespace() || before.is_ascii_alphanumeric() && byte.is_ascii_alphanumeric() => {
             0
         }
         b'0'..=b'9' | b'\'' | b'"' => size_of::<usize>() + LITERAL_BYTES,
         _ => size_of::<usize>(),
     };
-    3 * text.len() + text.bytes().zip(text.bytes().skip(1)).map(of_token).sum::<usize>()
+    3 * text.len() + text.bytes().zip(text.bytes().skip(1)).map(token_bytes).sum::<usize>()
 }
 
 /// Strips the literals from a query. A query that the lexer cannot handle is left unchanged.
@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn literals_are_cut_and_texts_that_differ_in_them_share_a_key() {
+    fn queries_differing_in_literals_share_a_key() {
         assert_eq!(
             values("MATCH (n {id: 1, x: 2.5}) WHERE n.s = 'é\\n' RETURN 7"),
             r#"[Integer(1), Float(2.5), String("é\n"), Integer(7)]"#
@@ -366,8 +366,8 @@ mod tests {
             ("RETURN 'a'", "/* x */ RETURN \"b\""),
             ("RETURN 1e3", "RETURN .5"),
         ];
-        for (one, other) in same {
-            assert_eq!(strip(one).template, strip(other).template, "{one} and {other}");
+        for (a, b) in same {
+            assert_eq!(strip(a).template, strip(b).template, "{a} and {b}");
         }
     }
 
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_plan_depends_on_stays() {
+    fn literals_that_affect_the_plan_are_kept() {
         for text in [
             "MATCH (a)-[*1..3]->(b)",
             "MATCH (a)-[:T*2]->(b)",
@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn any_text_is_survived() {
+    fn arbitrary_input_does_not_panic() {
         let pieces = [
             "'", "\"", "`", "1", "_", ".", "..", "*", "{", "}", ",", "e", "$", "\\u00e9", "\\", "/*", "*/",
             "//", "é", " ", "\n", "LIMIT",

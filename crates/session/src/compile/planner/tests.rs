@@ -12,29 +12,29 @@ use super::*;
 /// Spins on queries starting with `endless` until interrupted, and compiles all others immediately.
 #[derive(Default)]
 struct Endless {
-    under_way: Mutex<HashSet<u64>>,
+    in_progress: Mutex<HashSet<u64>>,
     interrupted: Mutex<HashSet<u64>>,
 }
 
 impl Frontend for Endless {
     fn compile(&self, number: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError> {
         if request.text.starts_with("panic") {
-            panic!("as the text wants it");
+            panic!("injected panic");
         }
         if request.text.starts_with("endless") {
-            self.under_way.lock().insert(number);
+            self.in_progress.lock().insert(number);
             while !self.interrupted.lock().contains(&number) {
                 // Short enough to use CPU time, and long enough to leave some to the other threads.
                 std::thread::sleep(Duration::from_micros(50));
             }
-            self.under_way.lock().remove(&number);
+            self.in_progress.lock().remove(&number);
             return Err(CompileError::internal("interrupted"));
         }
         let plan = json!({
             "version": 1, "kind": "r", "mode": "run", "slots": 1, "columns": [], "parameters": [],
             "root": {"op": "ProduceResults", "info": {}, "input": {"op": "Argument", "info": {}}, "slots": []},
         });
-        Ok(rmp_serde::to_vec_named(&plan).expect("JSON fits into MessagePack"))
+        Ok(rmp_serde::to_vec_named(&plan).expect("encode the plan"))
     }
 
     fn interrupt(&self, number: u64) {
@@ -55,7 +55,7 @@ fn request(text: &str) -> CompileRequest {
 }
 
 #[tokio::test]
-async fn one_user_leaves_a_thread_for_the_longer_texts_of_another() {
+async fn one_user_cannot_occupy_all_slow_threads() {
     let (frontend, planner) = start();
     let long = |text: &str, length, user: &str| CompileRequest {
         user: Some(user.into()),
@@ -66,10 +66,10 @@ async fn one_user_leaves_a_thread_for_the_longer_texts_of_another() {
     ));
     tokio::select! {
         biased;
-        _ = &mut endless => panic!("the other text has waited for them"),
+        _ = &mut endless => panic!("the other query was blocked"),
         compiled = planner.compile(long("long", 30_000, "ada")) => assert!(compiled.is_ok()),
     }
-    assert!(frontend.under_way.lock().len() <= 1);
+    assert!(frontend.in_progress.lock().len() <= 1);
 }
 
 fn start() -> (Arc<Endless>, Planner) {
@@ -79,45 +79,45 @@ fn start() -> (Arc<Endless>, Planner) {
 }
 
 /// Submits queries that never finish, and waits until at least one of them is being compiled.
-async fn ask_endlessly(
+async fn submit_endless(
     frontend: &Endless,
     planner: &Planner,
     count: usize,
 ) -> Vec<tokio::task::JoinHandle<bool>> {
-    let askers = (0..count)
+    let requests = (0..count)
         .map(|number| {
             let planner = planner.clone();
             tokio::spawn(async move { planner.compile(request(&format!("endless {number}"))).await.is_ok() })
         })
         .collect();
-    while frontend.under_way.lock().is_empty() {
+    while frontend.in_progress.lock().is_empty() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    askers
+    requests
 }
 
 #[tokio::test]
-async fn a_quick_text_is_compiled_while_more_slow_ones_than_threads_never_end() {
+async fn slow_queries_do_not_block_quick_ones() {
     let (frontend, planner) = start();
-    let askers = ask_endlessly(&frontend, &planner, 2 * THREADS_PER_QUEUE + 2).await;
+    let requests = submit_endless(&frontend, &planner, 2 * THREADS_PER_QUEUE + 2).await;
     assert!(planner.compile(request("quick")).await.is_ok());
-    assert!(askers.iter().all(|asker| !asker.is_finished()), "none of the slow ones has been given up");
-    askers.iter().for_each(tokio::task::JoinHandle::abort);
+    assert!(requests.iter().all(|request| !request.is_finished()), "no slow compilation was abandoned");
+    requests.iter().for_each(tokio::task::JoinHandle::abort);
 }
 
 #[tokio::test]
-async fn a_compilation_ends_when_nobody_waits_for_it_any_more() {
+async fn an_abandoned_compilation_is_cancelled() {
     let (frontend, planner) = start();
-    let askers = ask_endlessly(&frontend, &planner, 1).await;
-    askers.iter().for_each(tokio::task::JoinHandle::abort);
-    while !frontend.under_way.lock().is_empty() || planner.queue_length() > 0 {
+    let requests = submit_endless(&frontend, &planner, 1).await;
+    requests.iter().for_each(tokio::task::JoinHandle::abort);
+    while !frontend.in_progress.lock().is_empty() || planner.queue_length() > 0 {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     assert!(planner.compile(request("quick")).await.is_ok());
 }
 
 #[tokio::test]
-async fn a_panic_is_an_error_of_its_text_alone() {
+async fn a_panic_fails_only_its_query() {
     let (_, planner) = start();
     for _ in 0..THREADS_PER_QUEUE + 1 {
         let error = planner.compile(request("panic")).await.err().expect("it does not compile");
@@ -131,9 +131,9 @@ async fn a_compilation_ends_when_the_planner_is_closed() {
     let (frontend, planner) = start();
     let long = format!("{:20000}", "endless");
     tokio::select! {
-        _ = planner.compile(request(&long)) => panic!("it has ended by itself"),
+        _ = planner.compile(request(&long)) => panic!("the compilation ended unexpectedly"),
         () = async {
-            while frontend.under_way.lock().is_empty() {
+            while frontend.in_progress.lock().is_empty() {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
         } => {}
@@ -151,16 +151,16 @@ async fn a_compilation_ends_when_the_planner_is_closed() {
 #[tokio::test]
 async fn a_full_queue_does_not_reject_an_administrator() {
     let (frontend, planner) = start();
-    let ask = || {
+    let enqueue = || {
         let request = CompileRequest { user: Some("eve".into()), ..request(&format!("{:20000}", "endless")) };
-        let asker = Asker(Arc::default());
-        planner.threads.0.ask(request, Arc::clone(&asker.0), oneshot::channel().0).ok().map(|()| asker)
+        let guard = CancelOnDrop(Arc::default());
+        planner.threads.0.enqueue(request, Arc::clone(&guard.0), oneshot::channel().0).ok().map(|()| guard)
     };
-    let _running = ask();
-    while frontend.under_way.lock().is_empty() {
+    let _running = enqueue();
+    while frontend.in_progress.lock().is_empty() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    let waiting: Vec<_> = std::iter::from_fn(ask).collect();
+    let waiting: Vec<_> = std::iter::from_fn(enqueue).collect();
     assert_eq!(waiting.len(), COMPILATIONS_WAITING_MAX);
     assert!(planner.compile(request("quick")).await.is_ok());
 }

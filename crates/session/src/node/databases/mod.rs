@@ -58,14 +58,16 @@ impl OpenDatabases {
             Some(record) if record.wanted.is_stopped => return DatabaseLookup::Stopped,
             Some(record) => record,
             None if name == SYSTEM => return DatabaseLookup::Open(Arc::clone(&self.system)),
-            None if catalog.is_initialised() => return DatabaseLookup::Missing,
+            None if catalog.is_initialized() => return DatabaseLookup::Missing,
             None => return DatabaseLookup::Unknown,
         };
         if let Some(database) = self.open.load().get(name).filter(|database| database.is(record)) {
             return DatabaseLookup::Open(Arc::clone(database));
         }
         match replicas.and_then(|all| all.state(record.group)) {
-            Some(ReplicaStatus::Quarantined(why)) => DatabaseLookup::Quarantined(Arc::clone(record), why),
+            Some(ReplicaStatus::Quarantined(reason)) => {
+                DatabaseLookup::Quarantined(Arc::clone(record), reason)
+            }
             _ if record.is_composite() || record.wanted.includes(node) => {
                 DatabaseLookup::Opening(Arc::clone(record))
             }

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_transfer_is_due_while_the_preferred_leader_answers_and_follows() {
+    fn a_transfer_is_due_while_the_preferred_leader_is_a_reachable_follower() {
         let group = GroupId(2);
         let is_due = |preferred, leader: MemberId| {
             let report = |node| {
@@ -76,7 +76,7 @@ mod tests {
         };
         assert!(is_due(Some(2), 1));
         assert!(!is_due(Some(2), 2));
-        assert!(!is_due(Some(3), 1), "node 3 has not answered");
+        assert!(!is_due(Some(3), 1), "node 3 has not responded");
         assert!(!is_due(None, 1));
     }
 }

@@ -17,7 +17,7 @@ use samyama_replica::consensus::random_uuid;
 use crate::memory::MemoryManager;
 
 /// An unused seed expires after this time.
-const KEPT_FOR: Duration = Duration::from_secs(300);
+const SEED_TTL: Duration = Duration::from_secs(300);
 /// The file in a new data directory that has the seed of the default database.
 const FILE: &str = "SEED";
 /// Memory is measured after every this many bytes read.
@@ -34,7 +34,7 @@ impl Seeds {
         self.0.lock().insert(id.clone(), seed);
         let (seeds, expiring) = (self.clone(), id.clone());
         tokio::spawn(async move {
-            tokio::time::sleep(KEPT_FOR).await;
+            tokio::time::sleep(SEED_TTL).await;
             tokio::task::spawn_blocking(move || drop(seeds.take(&expiring)));
         });
         id
@@ -78,9 +78,9 @@ impl<R> WithinMemory<'_, R> {
         if self.memory.may_grow(MEASURED_BYTES) {
             return Ok(());
         }
-        self.memory.note_growth_refusal();
-        let why = "the graph does not fit in the memory of this node (limits.memory_bytes_max)";
-        Err(io::Error::new(io::ErrorKind::OutOfMemory, why))
+        self.memory.record_growth_rejection();
+        let reason = "the graph does not fit in the memory of this node (limits.memory_bytes_max)";
+        Err(io::Error::new(io::ErrorKind::OutOfMemory, reason))
     }
 }
 

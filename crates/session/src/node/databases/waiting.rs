@@ -48,7 +48,8 @@ fn voters(node_context: &NodeContext, name: &str) -> Option<(GroupId, Vec<Member
         _ => node_context.located(record).members,
     };
     // A future primary is not a voter until its replica is built.
-    members.retain(|one| one.voter && reports.state(one.id, group) != Some(&ReplicaStatus::Starting));
+    members
+        .retain(|member| member.voter && reports.state(member.id, group) != Some(&ReplicaStatus::Starting));
     Some((group, members.iter().map(|member| member.id).collect()))
 }
 
@@ -84,7 +85,7 @@ pub async fn until_done(node_context: &NodeContext, awaited: &Awaited) -> Result
             }
             WaitState::Closing if began.elapsed() >= limit.min(CLOSE_TIMEOUT) => return Ok(()),
             WaitState::Missing(what) if began.elapsed() >= limit => return Err(what),
-            WaitState::Impossible(why) => return Err(why),
+            WaitState::Impossible(reason) => return Err(reason),
             WaitState::Closing | WaitState::Missing(_) => {}
         }
         tokio::time::sleep(pause).await;
@@ -110,19 +111,20 @@ async fn progress(node_context: &NodeContext, awaited: &Awaited) -> WaitState {
     };
     let runs = |group: &GroupId| {
         *group == GroupId::SYSTEM
-            || catalog.databases.values().any(|one| one.group == *group && !one.wanted.is_stopped)
+            || catalog.databases.values().any(|record| record.group == *group && !record.wanted.is_stopped)
     };
     if let Some((group, voters)) = awaited.before.as_ref().filter(|(group, _)| !runs(group))
-        && let Some(why) = may_still_commit(node_context, *group, voters, &reports)
+        && let Some(reason) = may_still_commit(node_context, *group, voters, &reports)
     {
-        return WaitState::Missing(why);
+        return WaitState::Missing(reason);
     }
     match catalog.databases.get(name) {
         Some(record) if record.is_composite() => WaitState::Done,
         Some(record) if !record.wanted.is_stopped => running(record, &reports),
         _ => {
             let mut replicas = reports.0.values().flat_map(|report| &report.replicas);
-            let is_closing = replicas.any(|(group, one)| one.state == ReplicaStatus::Online && !runs(group));
+            let is_closing =
+                replicas.any(|(group, replica)| replica.state == ReplicaStatus::Online && !runs(group));
             if is_closing { WaitState::Closing } else { WaitState::Done }
         }
     }
@@ -157,8 +159,8 @@ fn running(record: &DatabaseRecord, reports: &Reports) -> WaitState {
     };
     let (group, primaries) = (record.group, &record.wanted.primaries);
     let quarantined = primaries.iter().filter_map(|node| match reports.state(*node, group) {
-        Some(ReplicaStatus::Quarantined(why)) => {
-            Some(format!("the replica on node {node} is quarantined, because {why}"))
+        Some(ReplicaStatus::Quarantined(reason)) => {
+            Some(format!("the replica on node {node} is quarantined, because {reason}"))
         }
         _ => None,
     });

@@ -30,15 +30,15 @@ fn copy(value: &Value, entities: &dyn Entities, memory: &mut OutputMemory) -> Re
     Ok(match value {
         Value::Node(id) => Value::Copied(charged(memory, || node(*id, entities))?),
         Value::Relationship(id) => Value::Copied(charged(memory, || relationship(*id, entities))?),
-        Value::VirtualRelationship(one) => {
-            let properties = copy_map(&one.properties, entities, memory)?;
+        Value::VirtualRelationship(relationship) => {
+            let properties = copy_map(&relationship.properties, entities, memory)?;
             Value::Copied(charged(memory, || {
                 Copied::Relationship(CopiedRelationship {
                     graph: entities.database_uuid().into(),
-                    id: one.id,
-                    start: one.start.0.cast_signed(),
-                    end: one.end.0.cast_signed(),
-                    type_name: Arc::clone(&one.type_name),
+                    id: relationship.id,
+                    start: relationship.start.0.cast_signed(),
+                    end: relationship.end.0.cast_signed(),
+                    type_name: Arc::clone(&relationship.type_name),
                     properties,
                 })
             })?)
@@ -93,9 +93,13 @@ fn node(id: NodeId, entities: &dyn Entities) -> Copied {
 /// A relationship that its own statement has deleted has neither nodes nor a type.
 fn relationship(id: RelationshipId, entities: &dyn Entities) -> Copied {
     let record = entities.relationship(id);
-    let ends = record.as_ref().map_or((-1, -1), |one| (one.start.0.cast_signed(), one.end.0.cast_signed()));
-    let (type_name, properties) = record
-        .map_or_else(|| (Arc::from(""), Map::new()), |one| (one.type_name, Map::from_pairs(one.properties)));
+    let ends = record.as_ref().map_or((-1, -1), |relationship| {
+        (relationship.start.0.cast_signed(), relationship.end.0.cast_signed())
+    });
+    let (type_name, properties) = record.map_or_else(
+        || (Arc::from(""), Map::new()),
+        |relationship| (relationship.type_name, Map::from_pairs(relationship.properties)),
+    );
     Copied::Relationship(CopiedRelationship {
         graph: entities.database_uuid().into(),
         id: id.0.cast_signed(),

@@ -27,12 +27,12 @@ pub(super) fn find(
     let (catalog, name) = (node_context.catalog(), query.graph.to_lowercase());
     let found = catalog.constituents(composite).find_map(|(part, alias)| {
         let record = catalog.databases.get(&alias.database)?;
-        let is_it = if query.by_element_id {
+        let is_target = if query.by_element_id {
             query.graph.split(':').nth(1) == Some(&record.uuid)
         } else {
             **part == *name
         };
-        is_it.then(|| Graph {
+        is_target.then(|| Graph {
             name: Arc::clone(part),
             database: Arc::clone(&alias.database),
             group: record.group,

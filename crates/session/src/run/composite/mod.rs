@@ -4,8 +4,8 @@
 
 mod copies;
 mod graphs;
+mod location;
 mod part;
-mod place;
 pub mod relay;
 mod transaction;
 
@@ -24,7 +24,7 @@ use super::transaction::Mode;
 use super::{ClientSession, result};
 use crate::admit::databases::closed;
 use crate::admit::options::TransactionSettings;
-use crate::failures::{invalid, of_execution};
+use crate::failures::{from_exec_error, invalid};
 use crate::node::databases::DatabaseLookup;
 use crate::node::resources::SessionClient;
 
@@ -111,14 +111,14 @@ impl ClientSession {
             Ok(rows)
         };
         let rows = self.client.interrupt.guard(Box::pin(running)).await?;
-        let rows = rows.map_err(|error| of_execution(&error, settings.client_timeout))?;
+        let rows = rows.map_err(|error| from_exec_error(&error, settings.client_timeout))?;
         let mut running = pending.running(rows, published.position());
         if is_write {
             running.read = false;
             running.counters = transaction.take_counters();
         }
         if is_write && is_alone {
-            running.security.check_current().map_err(|error| of_execution(&error, false))?;
+            running.security.check_current().map_err(|error| from_exec_error(&error, false))?;
             // Not interruptible, because the client must learn the outcome of its write.
             running.bookmark = transaction.commit().await?;
         } else if is_alone {

@@ -16,9 +16,9 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
 use super::copies::copy_row;
-use super::place::PartLocation;
+use super::location::PartLocation;
 use crate::failures::{self, as_error};
-use crate::forward::Seen;
+use crate::forward::RecordDigest;
 use crate::forward::zones::BundledZones;
 use crate::limits::{GRAPH_PULL_ROWS, TRANSCRIPT_BYTES_MAX, TRANSCRIPT_STATEMENTS_MAX};
 use crate::run::summary::counters_of;
@@ -49,7 +49,7 @@ impl PartQuery {
 struct PartResult {
     text: Arc<str>,
     parameters: Arc<Map>,
-    seen: Seen,
+    seen: RecordDigest,
     is_over: bool,
     _charge: Charge,
 }
@@ -57,8 +57,8 @@ struct PartResult {
 enum Command {
     Run {
         number: u64,
-        asked: PartQuery,
-        answer: PartReply,
+        request: PartQuery,
+        response: PartReply,
         /// Whether to record it in the transcript.
         is_kept: bool,
     },
@@ -86,7 +86,7 @@ pub(super) struct Part {
     /// The number of statements so far.
     next: u64,
     /// The total size of their queries and parameters.
-    asked_bytes: usize,
+    request_bytes: usize,
 }
 
 impl Drop for Part {
@@ -101,19 +101,19 @@ impl Part {
     /// first and must return the same results.
     pub fn open(
         memory: &Arc<TenantMemory>,
-        place: PartLocation,
+        location: PartLocation,
         options: TransactionOptions,
         earlier: Option<Part>,
         counters: Arc<Mutex<Counters>>,
     ) -> Self {
         let (commands, received) = mpsc::unbounded_channel();
-        let interrupt = match &place {
-            PartLocation::Here(session) => Some(session.interrupter()),
-            PartLocation::There(_) => None,
+        let interrupt = match &location {
+            PartLocation::Local(session) => Some(session.interrupter()),
+            PartLocation::Remote(_) => None,
         };
         let server = PartServer {
             memory: Arc::clone(memory),
-            place,
+            location,
             open: BTreeMap::new(),
             transcript: Vec::new(),
             counters,
@@ -122,27 +122,27 @@ impl Part {
         let task = memory.spawn(server.serve(options, earlier, received));
         // The connection to another member is closed with the task.
         let interrupt = interrupt.unwrap_or_else(|| Arc::new(move || task.abort()));
-        Self { commands, interrupt, next: 0, asked_bytes: 0 }
+        Self { commands, interrupt, next: 0, request_bytes: 0 }
     }
 
     /// Sends a statement, and does not wait for its rows.
-    pub fn ask(&mut self, asked: PartQuery) -> Box<dyn GraphRows> {
-        let (answer, pieces) = mpsc::unbounded_channel();
+    pub fn ask(&mut self, request: PartQuery) -> Box<dyn GraphRows> {
+        let (response, pieces) = mpsc::unbounded_channel();
         let number = self.next;
         self.next += 1;
-        if !asked.writes {
-            self.asked_bytes += asked.memory_bytes();
+        if !request.writes {
+            self.request_bytes += request.memory_bytes();
         }
-        let is_kept = !asked.writes && !self.has_read_too_much();
+        let is_kept = !request.writes && !self.has_read_too_much();
         // If the task has exited, the row stream reports it.
-        drop(self.commands.send(Command::Run { number, asked, answer, is_kept }));
+        drop(self.commands.send(Command::Run { number, request, response, is_kept }));
         let (commands, runtime) = (self.commands.clone(), Handle::current());
         Box::new(PartRows { number, commands, pieces, runtime, in_use: Vec::new(), is_over: false })
     }
 
     /// Returns whether its reads are too large to replay.
     pub fn has_read_too_much(&self) -> bool {
-        self.next > TRANSCRIPT_STATEMENTS_MAX as u64 || self.asked_bytes > TRANSCRIPT_BYTES_MAX
+        self.next > TRANSCRIPT_STATEMENTS_MAX as u64 || self.request_bytes > TRANSCRIPT_BYTES_MAX
     }
 
     /// Ends a read-only transaction and returns its transcript. Open results are buffered first so that they
@@ -220,14 +220,14 @@ struct Received {
     /// The size of the rows that `unsent` does not cover yet.
     bytes: usize,
     /// Why no more rows are accepted.
-    refusal: Option<Failure>,
-    seen: Seen,
+    rejection: Option<Failure>,
+    seen: RecordDigest,
     reader: RecordReader,
-    is_damaged: bool,
+    is_corrupt: bool,
 }
 
 impl Received {
-    fn new(seen: Seen, memory: &Arc<TenantMemory>) -> Self {
+    fn new(seen: RecordDigest, memory: &Arc<TenantMemory>) -> Self {
         let reader = RecordReader::new(Arc::new(BundledZones));
         Self {
             rows: Vec::new(),
@@ -235,10 +235,10 @@ impl Received {
             memory: Arc::clone(memory),
             output: memory.for_output(),
             unsent: Vec::new(),
-            refusal: None,
+            rejection: None,
             seen,
             reader,
-            is_damaged: false,
+            is_corrupt: false,
         }
     }
 
@@ -246,18 +246,18 @@ impl Received {
     fn reserve(&mut self) -> Result<(), Failure> {
         match self.memory.unsent(std::mem::take(&mut self.bytes)) {
             Ok(unsent) => self.unsent.push(unsent),
-            Err(error) => self.refusal = Some(failures::of_execution(&error, false)),
+            Err(error) => self.rejection = Some(failures::from_exec_error(&error, false)),
         }
-        self.refusal.clone().map_or(Ok(()), Err)
+        self.rejection.clone().map_or(Ok(()), Err)
     }
 
     /// `row` is None if it could not be copied or decoded.
     fn push(&mut self, row: Option<Vec<Value>>) {
         if let Err(error) = self.output.end_row() {
-            self.refusal = Some(error.into());
+            self.rejection = Some(error.into());
         }
         let Some(row) = row else {
-            self.is_damaged = true;
+            self.is_corrupt = true;
             return;
         };
         let mut digest = Digest::default();
@@ -265,7 +265,7 @@ impl Received {
             digest.value(value);
             self.bytes += value_bytes(value);
         }
-        self.seen.note(&digest.finish().to_le_bytes());
+        self.seen.record(&digest.finish().to_le_bytes());
         self.rows.push(row);
     }
 }
@@ -283,7 +283,7 @@ impl RecordSink for Received {
     }
 
     fn is_full(&self) -> bool {
-        self.bytes > UNRESERVED_BYTES_MAX || self.refusal.is_some()
+        self.bytes > UNRESERVED_BYTES_MAX || self.rejection.is_some()
     }
 
     async fn flush_if_full(&mut self) -> std::io::Result<()> {
@@ -298,17 +298,17 @@ impl RecordSink for Received {
 struct OpenResult {
     /// The result id in the session that runs it.
     result: Option<i64>,
-    answer: PartReply,
+    response: PartReply,
     writes: bool,
     /// The statement's index in the transcript, if recorded.
-    told: Option<usize>,
-    seen: Seen,
+    recorded: Option<usize>,
+    seen: RecordDigest,
 }
 
 /// Serves one part in a separate task.
 struct PartServer {
     memory: Arc<TenantMemory>,
-    place: PartLocation,
+    location: PartLocation,
     open: BTreeMap<u64, OpenResult>,
     /// The reads so far, replayed if the transaction later writes to this part.
     transcript: Vec<PartResult>,
@@ -326,10 +326,10 @@ impl PartServer {
         mut commands: mpsc::UnboundedReceiver<Command>,
     ) {
         self.failure = self.begin(options, earlier).await.err();
-        while let Some(command) = self.place.rest_until(commands.recv()).await {
+        while let Some(command) = self.location.idle_until(commands.recv()).await {
             match command {
-                Command::Run { number, asked, answer, is_kept } => {
-                    self.run(number, asked, answer, is_kept).await
+                Command::Run { number, request, response, is_kept } => {
+                    self.run(number, request, response, is_kept).await
                 }
                 Command::Pull(number) => self.pull(number).await,
                 Command::Abandon(number) => {
@@ -349,14 +349,14 @@ impl PartServer {
                     }
                     let committed = match self.failure.take() {
                         Some(failure) => Err(failure),
-                        None => self.place.commit().await,
+                        None => self.location.commit().await,
                     };
                     // The caller may have stopped waiting.
                     drop(reply.send(committed));
                 }
             }
         }
-        self.place.end().await;
+        self.location.end().await;
     }
 
     async fn begin(&mut self, options: TransactionOptions, earlier: Option<Part>) -> Result<(), Failure> {
@@ -364,19 +364,19 @@ impl PartServer {
             Some(earlier) => earlier.finish().await?,
             None => Vec::new(),
         };
-        self.place.begin(options, &mut Received::new(Seen::default(), &self.memory)).await?;
-        for told in transcript {
-            let result = self.place.run(told.text, told.parameters).await?;
-            let mut received = Received::new(Seen::default(), &self.memory);
-            let most = (!told.is_over).then_some(told.seen.count);
-            let pulled = self.place.pull(result, most, &mut received).await;
+        self.location.begin(options, &mut Received::new(RecordDigest::default(), &self.memory)).await?;
+        for recorded in transcript {
+            let result = self.location.run(recorded.text, recorded.parameters).await?;
+            let mut received = Received::new(RecordDigest::default(), &self.memory);
+            let max_count = (!recorded.is_over).then_some(recorded.seen.count);
+            let pulled = self.location.pull(result, max_count, &mut received).await;
             let pulled = received.reserve().and(pulled)?;
             let is_over = matches!(pulled, PullReply::Done(_));
-            if received.seen != told.seen || (told.is_over && !is_over) {
+            if received.seen != recorded.seen || (recorded.is_over && !is_over) {
                 return Err(failures::changed_since_read());
             }
             if !is_over {
-                self.place.abandon(result, &mut received).await?;
+                self.location.abandon(result, &mut received).await?;
             }
         }
         Ok(())
@@ -384,34 +384,34 @@ impl PartServer {
 
     async fn abandon(&mut self, result: Option<i64>) {
         if self.failure.is_none() {
-            let mut nothing = Received::new(Seen::default(), &self.memory);
-            self.failure = self.place.abandon(result, &mut nothing).await.err();
+            let mut nothing = Received::new(RecordDigest::default(), &self.memory);
+            self.failure = self.location.abandon(result, &mut nothing).await.err();
         }
     }
 
-    async fn run(&mut self, number: u64, asked: PartQuery, answer: PartReply, is_kept: bool) {
+    async fn run(&mut self, number: u64, request: PartQuery, response: PartReply, is_kept: bool) {
         if let Some(failure) = &self.failure {
-            drop(answer.send(Err(failure.clone())));
+            drop(response.send(Err(failure.clone())));
             return;
         }
-        if answer.is_closed() && !asked.writes {
+        if response.is_closed() && !request.writes {
             // It was prefetched, but its query has since finished, for example at a LIMIT.
             return;
         }
-        let charge = match is_kept.then(|| self.memory.charge(asked.memory_bytes())).transpose() {
+        let charge = match is_kept.then(|| self.memory.charge(request.memory_bytes())).transpose() {
             Ok(charge) => charge,
-            Err(error) => return drop(answer.send(Err(failures::of_execution(&error, false)))),
+            Err(error) => return drop(response.send(Err(failures::from_exec_error(&error, false)))),
         };
-        let PartQuery { text, parameters, writes, reserved: _reserved } = asked;
-        match self.place.run(Arc::clone(&text), Arc::clone(&parameters)).await {
-            Err(failure) => drop(answer.send(Err(failure))),
+        let PartQuery { text, parameters, writes, reserved: _reserved } = request;
+        match self.location.run(Arc::clone(&text), Arc::clone(&parameters)).await {
+            Err(failure) => drop(response.send(Err(failure))),
             Ok(result) => {
-                let seen = Seen::default();
-                let told = charge.map(|_charge| {
+                let seen = RecordDigest::default();
+                let recorded = charge.map(|_charge| {
                     self.transcript.push(PartResult { text, parameters, seen, is_over: false, _charge });
                     self.transcript.len() - 1
                 });
-                self.open.insert(number, OpenResult { result, answer, writes, told, seen });
+                self.open.insert(number, OpenResult { result, response, writes, recorded, seen });
                 self.pull(number).await;
             }
         }
@@ -421,24 +421,24 @@ impl PartServer {
     async fn pull(&mut self, number: u64) {
         let Some(mut open) = self.open.remove(&number) else { return };
         if let Some(failure) = &self.failure {
-            return drop(open.answer.send(Err(failure.clone())));
+            return drop(open.response.send(Err(failure.clone())));
         }
         loop {
             let mut received = Received::new(open.seen, &self.memory);
-            let reply = self.place.pull(open.result, Some(GRAPH_PULL_ROWS), &mut received).await;
+            let reply = self.location.pull(open.result, Some(GRAPH_PULL_ROWS), &mut received).await;
             open.seen = received.seen;
             let is_over = matches!(reply, Ok(PullReply::Done(_)));
-            if let Some(told) = open.told {
-                let told = &mut self.transcript[told];
-                (told.seen, told.is_over) = (open.seen, is_over);
+            if let Some(recorded) = open.recorded {
+                let recorded = &mut self.transcript[recorded];
+                (recorded.seen, recorded.is_over) = (open.seen, is_over);
             }
             let piece = self.piece(reply, received);
             let has_failed = piece.is_err();
             // A failed write must prevent the commit, even if its result was never read.
-            if open.writes || self.place.ends_at_any_failure() {
+            if open.writes || self.location.ends_at_any_failure() {
                 self.failure = piece.as_ref().err().cloned();
             }
-            let sent = open.answer.send(piece);
+            let sent = open.response.send(piece);
             if is_over || has_failed {
                 return;
             }
@@ -465,7 +465,7 @@ impl PartServer {
                 false
             }
         };
-        if received.is_damaged {
+        if received.is_corrupt {
             return Err(failures::invalid(
                 "Could not decode rows from another member. It may be running a different version.",
             ));

@@ -16,8 +16,8 @@ use samyama_replica::writer::ProposalLog;
 use tokio::runtime::Handle;
 
 use super::complete_values;
+use super::location::{PartLocation, Remote};
 use super::part::{Part, PartQuery};
-use super::place::{PartLocation, Remote};
 use crate::failures::{as_error, no_leader};
 use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY};
 use crate::node::procedures::SessionProcedure;
@@ -46,8 +46,8 @@ impl SessionProcedure for OnLeader {
             |argument: &Value| Ok(nodes_as_ids(argument, context)?.unwrap_or_else(|| argument.clone()));
         let arguments = arguments.iter().map(with_ids).collect::<Result<Vec<_>, ExecError>>()?;
         match find_leader(session, context)? {
-            LeaderPlace::Here(_) => self.0.open(&arguments, session, context),
-            LeaderPlace::There(leader) => relay(leader, arguments, session, context),
+            LeaderLocation::Local(_) => self.0.open(&arguments, session, context),
+            LeaderLocation::Remote(leader) => relay(leader, arguments, session, context),
         }
     }
 }
@@ -91,22 +91,22 @@ fn nodes_as_ids(value: &Value, context: &mut dyn ProcedureContext) -> Result<Opt
     })
 }
 
-enum LeaderPlace {
-    Here(Leadership),
-    There(MemberId),
+enum LeaderLocation {
+    Local(Leadership),
+    Remote(MemberId),
 }
 
 /// Waits for an election, up to the read timeout.
-fn find_leader(session: &SessionState, context: &dyn ProcedureContext) -> Result<LeaderPlace, ExecError> {
+fn find_leader(session: &SessionState, context: &dyn ProcedureContext) -> Result<LeaderLocation, ExecError> {
     let SessionState { database, node_context, .. } = session;
     let until = Instant::now() + node_context.settings.read_timeout;
     while Instant::now() < until {
         let ready = database.raft.ready().borrow().map(|(leadership, _)| leadership);
-        match (database.raft.leader_now(), ready) {
+        match (database.raft.current_leader(), ready) {
             (Some(leader), _) if leader != node_context.settings.node => {
-                return Ok(LeaderPlace::There(leader));
+                return Ok(LeaderLocation::Remote(leader));
             }
-            (Some(_), Some(leadership)) => return Ok(LeaderPlace::Here(leadership)),
+            (Some(_), Some(leadership)) => return Ok(LeaderLocation::Local(leadership)),
             _ => context.wait_limits().wait(LEADER_POLL_INTERVAL)?,
         }
     }
@@ -118,7 +118,7 @@ fn find_leader(session: &SessionState, context: &dyn ProcedureContext) -> Result
 /// # Errors
 /// There is no leader.
 pub fn is_on_leader(session: &SessionState, context: &dyn ProcedureContext) -> Result<bool, ExecError> {
-    Ok(matches!(find_leader(session, context)?, LeaderPlace::Here(_)))
+    Ok(matches!(find_leader(session, context)?, LeaderLocation::Local(_)))
 }
 
 /// Returns the database's lazily created leader state, which lives as long as the current leadership.
@@ -130,7 +130,7 @@ pub fn leader_state(
     context: &dyn ProcedureContext,
     new: impl FnOnce() -> Arc<dyn Any + Send + Sync>,
 ) -> Result<Arc<dyn Any + Send + Sync>, ExecError> {
-    let LeaderPlace::Here(leadership) = find_leader(session, context)? else {
+    let LeaderLocation::Local(leadership) = find_leader(session, context)? else {
         return Err(as_error(no_leader()));
     };
     let database = &session.database;
@@ -188,10 +188,11 @@ fn relay(
         timeout_ms: Some(context.wait_limits().until.map_or(0, |until| left_ms(until).max(1))),
         ..TransactionOptions::default()
     };
-    let parameters =
-        Map::from_pairs(declaration.arguments.iter().map(|one| Arc::clone(&one.name)).zip(arguments));
+    let parameters = Map::from_pairs(
+        declaration.arguments.iter().map(|argument| Arc::clone(&argument.name)).zip(arguments),
+    );
     let text = call_of(declaration, context).into();
-    let mut part = Part::open(memory, PartLocation::There(Box::new(remote)), options, None, Arc::default());
+    let mut part = Part::open(memory, PartLocation::Remote(Box::new(remote)), options, None, Arc::default());
     let rows = part.ask(PartQuery { text, parameters: Arc::new(parameters), writes: false, reserved: None });
     Ok(Box::new(RelayedRows { rows, part: Some(part) }))
 }
@@ -211,16 +212,17 @@ fn metadata_of(session: &SessionState, arguments: &[Value], context: &dyn Proced
         return metadata;
     }
     // On a member that has just lost the leadership, a write can see transactions that will never be committed.
-    let moment = Value::Integer(seen.min(history.last().number).cast_signed());
+    let point_in_time = Value::Integer(seen.min(history.last().number).cast_signed());
     let others =
         metadata.iter().filter(|(key, _)| ![AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY].contains(&&***key));
     let others = others.map(|(key, value)| (Arc::clone(key), value.clone()));
-    Arc::new(Map::from_pairs(others.chain([(Arc::from(AS_OF_KEY), moment)])))
+    Arc::new(Map::from_pairs(others.chain([(Arc::from(AS_OF_KEY), point_in_time)])))
 }
 
 /// Returns the statement that calls a procedure with parameters. It has null for the columns that the caller does not use.
 fn call_of(declaration: &Declaration, context: &dyn ProcedureContext) -> String {
-    let arguments: Vec<_> = declaration.arguments.iter().map(|one| format!("$`{}`", one.name)).collect();
+    let arguments: Vec<_> =
+        declaration.arguments.iter().map(|argument| format!("$`{}`", argument.name)).collect();
     let (mut yielded, mut returned) = (Vec::new(), Vec::new());
     for (index, column) in declaration.columns.iter().enumerate() {
         let is_used = index == 0 || context.is_yielded(&column.name);

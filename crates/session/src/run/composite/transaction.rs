@@ -15,8 +15,8 @@ use samyama_graph::Map;
 use samyama_raft::GroupId;
 
 use super::graphs;
+use super::location::{PartLocation, Remote};
 use super::part::{Part, PartQuery};
-use super::place::{PartLocation, Remote};
 use crate::database::bookmark::merge_bookmarks;
 use crate::database::bookmark_prefix;
 use crate::failures;
@@ -91,14 +91,14 @@ impl CompositeTransaction {
             &self.client;
         let (node_context, forwarder, info) =
             (Arc::clone(node_context), Arc::clone(forwarder), Arc::clone(info));
-        let place = match node_context.database(database) {
+        let location = match node_context.database(database) {
             DatabaseLookup::Elsewhere(record) | DatabaseLookup::Quarantined(record, _) => {
                 let principal = principal.clone();
                 let bookmark_prefix = bookmark_prefix(database, record.group);
                 let status = node_context.located(&record);
                 let mut members: Vec<_> = status.members.iter().map(|member| member.id).collect();
                 members.sort_by_key(|id| Some(*id) != status.leader);
-                PartLocation::There(Box::new(Remote {
+                PartLocation::Remote(Box::new(Remote {
                     forwarder,
                     info,
                     principal,
@@ -111,7 +111,7 @@ impl CompositeTransaction {
             _ => {
                 let backend = SessionFactory { node_context, forwarder };
                 let session = backend.connect_as(info, principal.clone());
-                PartLocation::Here(Box::new(ContainedSession::new(session)))
+                PartLocation::Local(Box::new(ContainedSession::new(session)))
             }
         };
         let left = |deadline: Instant| deadline.saturating_duration_since(Instant::now()).as_millis() as u64;
@@ -123,14 +123,14 @@ impl CompositeTransaction {
             ..self.options.clone()
         };
         let counters = Arc::clone(&self.counters);
-        Part::open(memory, place, options, earlier, counters)
+        Part::open(memory, location, options, earlier, counters)
     }
 
     fn ask(&self, query: GraphQuery) -> Result<Box<dyn GraphRows>, ExecError> {
         let graph = graphs::find(&self.client.node_context, &self.name, &query)?;
         let is_large = query.copied_bytes > GRAPH_IMPORT_BYTES_FREE;
         let reserved = is_large.then(|| self.client.memory.reserve(query.copied_bytes)).transpose()?;
-        let asked =
+        let request =
             PartQuery { reserved, text: query.text, parameters: query.parameters, writes: query.writes };
         let mut parts = self.parts.lock();
         let OpenParts { reading, writing, groups } = &mut *parts;
@@ -140,20 +140,20 @@ impl CompositeTransaction {
             }
         }
         match writing {
-            Some(one) if one.database == graph.database => return Ok(one.part.ask(asked)),
-            Some(one) if query.writes => return Err(ExecError::second_write(&graph.name, &one.graph)),
+            Some(writer) if writer.database == graph.database => return Ok(writer.part.ask(request)),
+            Some(writer) if query.writes => return Err(ExecError::second_write(&graph.name, &writer.graph)),
             _ => {}
         }
         if !query.writes {
             let open = || self.open(&graph.database, true, None);
-            return Ok(reading.entry(Arc::clone(&graph.database)).or_insert_with(open).ask(asked));
+            return Ok(reading.entry(Arc::clone(&graph.database)).or_insert_with(open).ask(request));
         }
         let earlier = reading.remove(&graph.database);
         if earlier.as_ref().is_some_and(Part::has_read_too_much) {
             return Err(ExecError::too_much_read(&graph.name));
         }
         let mut part = self.open(&graph.database, false, earlier);
-        let rows = part.ask(asked);
+        let rows = part.ask(request);
         *writing = Some(Writing { database: graph.database, graph: graph.name, part });
         Ok(rows)
     }
@@ -164,8 +164,8 @@ impl CompositeTransaction {
         let OpenParts { reading, writing, .. } = std::mem::take(&mut *self.parts.lock());
         // The write comes last, so that it does not take effect if a part that was read has been terminated.
         let mut bookmarks = try_join_all(reading.values().map(Part::commit)).await?;
-        if let Some(one) = &writing {
-            bookmarks.insert(0, one.part.commit().await?);
+        if let Some(writer) = &writing {
+            bookmarks.insert(0, writer.part.commit().await?);
         }
         Ok(merge_bookmarks(&bookmarks, None))
     }

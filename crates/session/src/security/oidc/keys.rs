@@ -106,14 +106,14 @@ mod tests {
                 assert!(!finds(algorithm, Some(id)), "{id} {algorithm:?}");
             }
         }
-        assert!(!finds(Algorithm::HS256, Some("any")), "a public key is no secret");
+        assert!(!finds(Algorithm::HS256, Some("any")), "a public key must not be used as an HMAC secret");
         // Without a key id, the algorithm must match exactly one key.
         assert!(finds(Algorithm::ES256, None) && finds(Algorithm::RS256, None));
         assert!(!finds(Algorithm::PS256, None) && !finds(Algorithm::EdDSA, None));
     }
 
     #[test]
-    fn what_has_no_usable_key_is_an_error() {
+    fn a_set_without_usable_keys_is_rejected() {
         for text in ["", "[]", "{}", r#"{"keys": []}"#, r#"{"keys": [{"kty": "oct", "k": "AQAB"}]}"#] {
             assert!(KeySet::parse(text.as_bytes()).is_err(), "{text}");
         }

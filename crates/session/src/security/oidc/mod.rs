@@ -29,23 +29,23 @@ const CLOCK_TOLERANCE_S: u64 = 30;
 
 /// The claims of a verified token.
 #[derive(Debug)]
-pub struct Proven {
+pub struct VerifiedToken {
     pub user: Arc<ExternalUser>,
     /// The expiry, in nanoseconds since the epoch.
     pub until_ns: i128,
 }
 
 #[derive(Debug)]
-pub struct Refused {
+pub struct Rejected {
     /// The client-facing failure, which omits the reason.
     pub failure: Failure,
     /// The detailed reason, for the audit log.
-    pub why: String,
+    pub reason: String,
 }
 
-impl Refused {
-    fn new(why: impl ToString) -> Self {
-        Self { failure: failures::wrong_token(), why: why.to_string() }
+impl Rejected {
+    fn new(reason: impl ToString) -> Self {
+        Self { failure: failures::wrong_token(), reason: reason.to_string() }
     }
 }
 
@@ -92,25 +92,25 @@ impl TokenVerifier {
     ///
     /// # Errors
     /// The token is rejected.
-    pub async fn check(&self, token: &str) -> Result<Proven, Refused> {
+    pub async fn check(&self, token: &str) -> Result<VerifiedToken, Rejected> {
         if token.len() > TOKEN_BYTES_MAX {
-            return Err(Refused::new(format!("the token has more than {TOKEN_BYTES_MAX} bytes")));
+            return Err(Rejected::new(format!("the token has more than {TOKEN_BYTES_MAX} bytes")));
         }
-        let header = decode_header(token).map_err(|error| Refused::new(of_token(&error)))?;
+        let header = decode_header(token).map_err(|error| Rejected::new(describe_error(&error)))?;
         let keys = self.keys.keys_for(&header).await;
         if keys.is_empty() {
-            let why = "the keys of the identity provider could not be read yet".to_owned();
-            return Err(Refused { failure: failures::no_token_keys(), why });
+            let reason = "the keys of the identity provider could not be read yet".to_owned();
+            return Err(Rejected { failure: failures::no_token_keys(), reason });
         }
         let Some(key) = keys.find(&header) else {
-            return Err(Refused::new("the identity provider has no such key for the token's algorithm"));
+            return Err(Rejected::new("the identity provider has no such key for the token's algorithm"));
         };
         let validation = Validation { algorithms: vec![header.alg], ..self.validation.clone() };
-        let claims = decode::<Map<String, Value>>(token, &key.public, &validation).map_err(refused)?.claims;
-        self.proven(&claims).map_err(Refused::new)
+        let claims = decode::<Map<String, Value>>(token, &key.public, &validation).map_err(rejected)?.claims;
+        self.proven(&claims).map_err(Rejected::new)
     }
 
-    fn proven(&self, claims: &Map<String, Value>) -> Result<Proven, String> {
+    fn proven(&self, claims: &Map<String, Value>) -> Result<VerifiedToken, String> {
         // `jsonwebtoken` also accepts a list that contains the issuer.
         if !claims.get("iss").is_some_and(Value::is_string) {
             return Err("the token's claim `iss` is not a string".into());
@@ -129,20 +129,23 @@ impl TokenVerifier {
         let expires_s = claims.get("exp").and_then(Value::as_f64).unwrap_or_default();
         // `jsonwebtoken` counts whole seconds, and accepts the token in the last one, too.
         let until_ns = (expires_s as i128 + i128::from(CLOCK_TOLERANCE_S) + 1) * 1_000_000_000;
-        Ok(Proven { user: Arc::new(ExternalUser::new(name.into(), roles.cloned().collect())), until_ns })
+        Ok(VerifiedToken {
+            user: Arc::new(ExternalUser::new(name.into(), roles.cloned().collect())),
+            until_ns,
+        })
     }
 }
 
 /// Converts a `jsonwebtoken` error. That library verifies the signature first.
-fn refused(error: Error) -> Refused {
-    let refused = Refused::new(of_token(&error));
+fn rejected(error: Error) -> Rejected {
+    let rejected = Rejected::new(describe_error(&error));
     match error.kind() {
-        ErrorKind::ExpiredSignature => Refused { failure: failures::token_expired(), ..refused },
-        _ => refused,
+        ErrorKind::ExpiredSignature => Rejected { failure: failures::token_expired(), ..rejected },
+        _ => rejected,
     }
 }
 
-fn of_token(error: &Error) -> String {
+fn describe_error(error: &Error) -> String {
     match error.kind() {
         ErrorKind::ExpiredSignature => "the token has expired".into(),
         ErrorKind::ImmatureSignature => "the token is not valid yet".into(),

@@ -95,7 +95,7 @@ impl KeySource {
             (format!("oidc.keys_file = {}", config.keys_file), Origin::File(config.keys_file.clone().into()))
         };
         let keys = match &origin {
-            Origin::File(_) => origin.read().map_err(|why| format!("{name}: {why}"))?,
+            Origin::File(_) => origin.read().map_err(|reason| format!("{name}: {reason}"))?,
             Origin::Web { .. } => KeySet::default(),
         };
         Ok(Self { name, origin: Arc::new(origin), keys: ArcSwap::from_pointee(keys), last: Mutex::default() })

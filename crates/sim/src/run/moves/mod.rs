@@ -147,7 +147,7 @@ async fn read(cluster: &Cluster, group: GroupId) {
     let before = cluster.moves.acknowledged.lock().get(&group).copied().unwrap_or(0);
     let reading = cluster.visit(node, 0.0, move |running| async move {
         let member = served(&running, group)?;
-        match member.decides_alone() {
+        match member.can_read_locally() {
             true => Some(member.committed_elsewhere().max(*member.applied().borrow())),
             false => member.read_index(CLIENT_TIMEOUT).await.ok(),
         }

@@ -18,7 +18,7 @@ use crate::failures;
 const RENEWAL_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
 /// The state that authorization decisions are based on.
-pub struct Authority {
+pub struct SecurityLease {
     pub(super) catalog: Arc<SharedCatalog>,
     /// `Auto` only if authentication still depends on creating the first administrator.
     pub(super) authentication: Authentication,
@@ -29,7 +29,7 @@ pub struct Authority {
     lease_end_ms: AtomicU64,
 }
 
-impl Authority {
+impl SecurityLease {
     pub fn new(config: &Config, system: Arc<Database>, catalog: Arc<SharedCatalog>) -> Self {
         let listen = &config.listen;
         let is_exposed = ![&listen.bolt, &listen.peer, &listen.http]
@@ -50,7 +50,7 @@ impl Authority {
 
     /// Returns whether clients must log in. With `auto`, this starts once a user who can create users exists;
     /// any earlier, the cluster could not be administered.
-    pub(super) fn requires_logon(&self, catalog: &SystemCatalog) -> bool {
+    pub(super) fn requires_login(&self, catalog: &SystemCatalog) -> bool {
         self.authentication == Authentication::On
             || self.authentication == Authentication::Auto && catalog.has_administrator
     }
@@ -78,9 +78,9 @@ impl Authority {
     }
 
     /// Renews the lease until the runtime ends.
-    pub async fn keep_lease(&self) {
+    pub async fn maintain_lease(&self) {
         loop {
-            if self.requires_logon(&self.catalog.load()) {
+            if self.requires_login(&self.catalog.load()) {
                 self.catch_up(self.staleness_max).await;
             }
             tokio::time::sleep(RENEWAL_INTERVAL_MAX.min(self.staleness_max / 4)).await;

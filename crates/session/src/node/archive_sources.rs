@@ -11,11 +11,11 @@ use samyama_replica::history::History;
 use crate::database::Database;
 
 /// How long the history of a stopped or dropped database is kept for an archiver.
-const CLOSED_KEPT: Duration = Duration::from_secs(60);
+const CLOSED_HISTORY_TTL: Duration = Duration::from_secs(60);
 
 /// A database history available for archiving.
 #[derive(Clone)]
-pub struct Offer {
+pub struct ArchiveSource {
     /// `NAME/GROUP`.
     pub name: Arc<str>,
     pub group: GroupId,
@@ -24,7 +24,7 @@ pub struct Offer {
     pub complete_us: Option<u64>,
 }
 
-impl Offer {
+impl ArchiveSource {
     pub fn of(database: &Database) -> Self {
         let now_us = microseconds(now_ns());
         Self {
@@ -38,19 +38,19 @@ impl Offer {
 
 /// The histories of databases that were closed recently. Without them, an archive would lack the last writes before a `DROP`.
 #[derive(Default)]
-pub struct ClosedHistories(Mutex<Vec<(Offer, Instant)>>);
+pub struct ClosedHistories(Mutex<Vec<(ArchiveSource, Instant)>>);
 
 impl ClosedHistories {
     pub(super) fn keep(&self, database: &Database) {
         let mut closed = self.0.lock();
-        closed.retain(|(offer, _)| offer.group != database.group);
-        closed.push((Offer::of(database), Instant::now()));
+        closed.retain(|(source, _)| source.group != database.group);
+        closed.push((ArchiveSource::of(database), Instant::now()));
     }
 
     /// Evicts expired histories and returns the rest.
-    pub fn offers(&self) -> Vec<Offer> {
+    pub fn archive_sources(&self) -> Vec<ArchiveSource> {
         let mut closed = self.0.lock();
-        closed.retain(|(_, since)| since.elapsed() < CLOSED_KEPT);
-        closed.iter().map(|(offer, _)| offer.clone()).collect()
+        closed.retain(|(_, since)| since.elapsed() < CLOSED_HISTORY_TTL);
+        closed.iter().map(|(source, _)| source.clone()).collect()
     }
 }

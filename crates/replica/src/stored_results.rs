@@ -14,13 +14,13 @@ use samyama_graph::{Graph, NodeId, ReadScope, RelationshipId, Value, View, decod
 
 use crate::engine::WriteResult;
 use crate::entities::GraphEntities;
-use crate::limits::{ANSWERS_BYTES_MAX, ANSWERS_ROWS_BYTES_MAX};
+use crate::limits::{STORED_RESULTS_BYTES_MAX, STORED_ROWS_BYTES_MAX};
 
 /// The maximum nesting depth that the codec can read back. Deeper values are not stored.
 const DEPTH_MAX: usize = samyama_graph::limits::VALUE_DEPTH_MAX - 2;
 
 /// Rows that take more memory than this are not even encoded. They would not fit, and the writer has no memory reserved for them.
-const ROWS_MEMORY_BYTES_MAX: usize = 128 * ANSWERS_ROWS_BYTES_MAX;
+const ROWS_MEMORY_BYTES_MAX: usize = 128 * STORED_ROWS_BYTES_MAX;
 
 /// One statement and its result.
 #[derive(Debug, Default)]
@@ -33,7 +33,7 @@ pub struct StoredResult {
     /// The privileges with which the rows were read.
     pub scope: ReadScope,
     /// The nodes and relationships to which the rows refer.
-    pub recalled: StoredEntities,
+    pub stored_entities: StoredEntities,
 }
 
 /// Nodes and relationships as they were when the statement completed.
@@ -66,27 +66,27 @@ impl StoredEntities {
 }
 
 /// Appends a statement's result to the stored results of its transaction.
-pub fn record(digest: u128, scope: ReadScope, result: &WriteResult, answers: &mut Vec<u8>) {
-    answers.put_borsh(&digest);
+pub fn record(digest: u128, scope: ReadScope, result: &WriteResult, stored_results: &mut Vec<u8>) {
+    stored_results.put_borsh(&digest);
     let mut counters = result.counters;
-    counters.by_name().into_iter().for_each(|(_, count)| answers.put_uint(*count));
-    let start = answers.len();
-    if !record_rows(scope, result, answers) {
-        answers.truncate(start);
-        answers.push(0);
+    counters.by_name().into_iter().for_each(|(_, count)| stored_results.put_uint(*count));
+    let start = stored_results.len();
+    if !record_rows(scope, result, stored_results) {
+        stored_results.truncate(start);
+        stored_results.push(0);
     }
 }
 
 /// Appends the rows and the entities to which they refer. Returns false if they do not fit.
-fn record_rows(scope: ReadScope, result: &WriteResult, answers: &mut Vec<u8>) -> bool {
+fn record_rows(scope: ReadScope, result: &WriteResult, stored_results: &mut Vec<u8>) -> bool {
     let width = result.rows.first().map_or(0, |batch| batch.width);
     match scope {
-        ReadScope::Everything => answers.push(1),
-        ReadScope::Restricted(hash) => answers.put_borsh(&(2_u8, hash)),
-        ReadScope::Exact(hash) => answers.put_borsh(&(3_u8, hash)),
+        ReadScope::Everything => stored_results.push(1),
+        ReadScope::Restricted(hash) => stored_results.put_borsh(&(2_u8, hash)),
+        ReadScope::Exact(hash) => stored_results.put_borsh(&(3_u8, hash)),
     }
-    answers.put_u32(width as u32);
-    answers.put_u32(result.rows.iter().map(|batch| batch.rows as u32).sum());
+    stored_results.put_u32(width as u32);
+    stored_results.put_u32(result.rows.iter().map(|batch| batch.rows as u32).sum());
     let nothing = View::default();
     let graph: &Graph = result.entities.as_ref().unwrap_or(&nothing);
     let entities = GraphEntities { graph, uuid: "" };
@@ -96,34 +96,34 @@ fn record_rows(scope: ReadScope, result: &WriteResult, answers: &mut Vec<u8>) ->
         if bytes > ROWS_MEMORY_BYTES_MAX || is_deeper_than(value, DEPTH_MAX) {
             return false;
         }
-        encode_value(value, answers);
+        encode_value(value, stored_results);
         records.capture(value, &entities);
-        if answers.len() > ANSWERS_ROWS_BYTES_MAX {
+        if stored_results.len() > STORED_ROWS_BYTES_MAX {
             return false;
         }
     }
-    answers.put_borsh(&records);
-    answers.len() <= ANSWERS_ROWS_BYTES_MAX
+    stored_results.put_borsh(&records);
+    stored_results.len() <= STORED_ROWS_BYTES_MAX
 }
 
 /// The maximum size of a result without rows: the digest, twelve counters and the no-rows marker.
 const BYTES_WITHOUT_ROWS_MAX: usize = 16 + 12 * 10 + 1;
 
 /// Returns whether another result fits.
-pub fn has_room(answers: &[u8]) -> bool {
-    answers.len() + BYTES_WITHOUT_ROWS_MAX <= ANSWERS_BYTES_MAX
+pub fn has_capacity(stored_results: &[u8]) -> bool {
+    stored_results.len() + BYTES_WITHOUT_ROWS_MAX <= STORED_RESULTS_BYTES_MAX
 }
 
 /// Decodes the output of [`record`]. Returns None if it is corrupt.
-pub fn read(mut answers: &[u8]) -> Option<Vec<StoredResult>> {
+pub fn read(mut stored_results: &[u8]) -> Option<Vec<StoredResult>> {
     let mut all = Vec::new();
-    while !answers.is_empty() {
-        all.push(take_answered(&mut answers).ok()?);
+    while !stored_results.is_empty() {
+        all.push(take_result(&mut stored_results).ok()?);
     }
     Some(all)
 }
 
-fn take_answered(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
+fn take_result(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
     let (digest, mut counters) = (bytes.take_borsh()?, Counters::default());
     for (_, count) in counters.by_name() {
         *count = bytes.take_uint()?;
@@ -153,16 +153,16 @@ fn take_answered(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
         counters,
         rows,
         scope,
-        recalled: StoredEntities { records, uuid: Arc::default() },
+        stored_entities: StoredEntities { records, uuid: Arc::default() },
     })
 }
 
-fn is_deeper_than(value: &Value, most: usize) -> bool {
+fn is_deeper_than(value: &Value, depth_max: usize) -> bool {
     match value {
-        Value::List(items) => most == 0 || items.iter().any(|item| is_deeper_than(item, most - 1)),
-        Value::Map(map) => most == 0 || map.iter().any(|(_, item)| is_deeper_than(item, most - 1)),
+        Value::List(items) => depth_max == 0 || items.iter().any(|item| is_deeper_than(item, depth_max - 1)),
+        Value::Map(map) => depth_max == 0 || map.iter().any(|(_, item)| is_deeper_than(item, depth_max - 1)),
         Value::VirtualRelationship(relationship) => {
-            most == 0 || is_deeper_than(&Value::Map(Arc::clone(&relationship.properties)), most - 1)
+            depth_max == 0 || is_deeper_than(&Value::Map(Arc::clone(&relationship.properties)), depth_max - 1)
         }
         _ => false,
     }
@@ -184,7 +184,7 @@ mod tests {
                 properties: vec![(KeyId(0), Value::Integer(7))],
             },
         ] {
-            draft.apply(&effect).expect("it fits");
+            draft.apply(&effect).expect("within the size limit");
         }
         draft.freeze()
     }
@@ -200,34 +200,34 @@ mod tests {
     }
 
     #[test]
-    fn answers_read_back_with_the_entities_as_they_were() {
+    fn results_round_trip_with_their_entities() {
         let mut bytes = Vec::new();
         record(5, ReadScope::Restricted(9), &result(vec![Value::Node(NodeId(3)), "text".into()]), &mut bytes);
         record(u128::MAX - 1, ReadScope::Everything, &WriteResult::default(), &mut bytes);
-        let all = read(&bytes).expect("it is whole");
-        assert_eq!(all.iter().map(|answered| answered.digest).collect::<Vec<_>>(), [5, u128::MAX - 1]);
+        let all = read(&bytes).expect("valid encoding");
+        assert_eq!(all.iter().map(|stored| stored.digest).collect::<Vec<_>>(), [5, u128::MAX - 1]);
         assert_eq!(all[0].counters.properties_set, 300);
         assert_eq!(all[0].rows.as_ref().map(|rows| rows.rows), Some(2));
         assert_eq!([all[0].scope, all[1].scope], [ReadScope::Restricted(9), ReadScope::Everything]);
-        let node = all[0].recalled.node(NodeId(3));
+        let node = all[0].stored_entities.node(NodeId(3));
         assert_eq!(node.labels, [Arc::from("L")]);
         assert!(matches!(node.properties.as_slice(), [(key, Value::Integer(7))] if key.as_ref() == "k"));
         assert_eq!(all[1].rows.as_ref().map(|rows| rows.rows), Some(0));
         for length in 1..bytes.len() {
             let whole = read(&bytes[..length]).map_or(0, |all| all.len());
-            assert!(whole < 2, "it is cut to {length} bytes and nobody notices");
+            assert!(whole < 2, "truncation to {length} bytes went undetected");
         }
     }
 
     #[test]
-    fn what_is_too_large_or_too_deep_keeps_its_counters() {
-        let large = Value::from("x".repeat(ANSWERS_ROWS_BYTES_MAX));
+    fn oversized_results_keep_only_their_counters() {
+        let large = Value::from("x".repeat(STORED_ROWS_BYTES_MAX));
         let deep = (0..100).fold(Value::Null, |inner, _| Value::from(vec![inner]));
         for value in [large, deep] {
             let mut bytes = Vec::new();
             record(1, ReadScope::Restricted(9), &result(vec![value]), &mut bytes);
             assert!(bytes.len() <= BYTES_WITHOUT_ROWS_MAX);
-            let all = read(&bytes).expect("it is whole");
+            let all = read(&bytes).expect("valid encoding");
             assert_eq!((all[0].counters.nodes_created, all[0].rows.is_none()), (1, true));
         }
     }

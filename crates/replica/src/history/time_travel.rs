@@ -8,7 +8,7 @@ use super::record::decoded;
 use super::segment::HistorySegment;
 
 #[derive(Debug)]
-pub enum PastError<E> {
+pub enum TimeTravelError<E> {
     /// The undo log of this transaction was too large to retain.
     TooLarge(u64),
     /// The history does not match the graph, which is a bug.
@@ -17,7 +17,7 @@ pub enum PastError<E> {
     Stopped(E),
 }
 
-impl<E> From<FormatError> for PastError<E> {
+impl<E> From<FormatError> for TimeTravelError<E> {
     fn from(error: FormatError) -> Self {
         Self::Inconsistent(error.0)
     }
@@ -29,33 +29,36 @@ pub fn graph_before<E>(
     later: &View,
     segments: &[HistorySegment],
     mut step: impl FnMut(&Graph, &Effect) -> Result<(), E>,
-) -> Result<View, PastError<E>> {
+) -> Result<View, TimeTravelError<E>> {
     let (mut draft, last) = (Draft::new(later), later.transaction_number());
     let needed = segments.iter().filter(|segment| segment.base.number < last);
     for segment in needed.rev() {
         let records: Vec<_> = segment.records().take_while(|record| record.position.number <= last).collect();
         for record in records.iter().rev() {
             let number = record.position.number;
-            if !record.position.is_of(&draft) {
-                return Err(PastError::Inconsistent(format!("fingerprint mismatch at transaction {number}")));
+            if !record.position.matches_graph(&draft) {
+                return Err(TimeTravelError::Inconsistent(format!(
+                    "fingerprint mismatch at transaction {number}"
+                )));
             }
-            let undo_log = record.undo_log.ok_or(PastError::TooLarge(number))?;
+            let undo_log = record.undo_log.ok_or(TimeTravelError::TooLarge(number))?;
             let offsets: Vec<_> =
-                decoded(undo_log).map(|one| one.map(|(offset, _)| offset)).collect::<Result<_, _>>()?;
+                decoded(undo_log).map(|effect| effect.map(|(offset, _)| offset)).collect::<Result<_, _>>()?;
             for offset in offsets.into_iter().rev() {
                 let inverse = decode_effect(&mut &undo_log[offset..])?;
-                step(&draft, &inverse).map_err(PastError::Stopped)?;
-                draft
-                    .undo(&inverse)
-                    .map_err(|error| PastError::Inconsistent(format!("transaction {number}: {error}")))?;
+                step(&draft, &inverse).map_err(TimeTravelError::Stopped)?;
+                draft.undo(&inverse).map_err(|error| {
+                    TimeTravelError::Inconsistent(format!("transaction {number}: {error}"))
+                })?;
             }
             draft.finish_undo();
         }
     }
     match segments.first() {
-        Some(first) if !first.base.is_of(&draft) => {
-            Err(PastError::Inconsistent(format!("fingerprint mismatch at transaction {}", first.base.number)))
-        }
+        Some(first) if !first.base.matches_graph(&draft) => Err(TimeTravelError::Inconsistent(format!(
+            "fingerprint mismatch at transaction {}",
+            first.base.number
+        ))),
         _ => Ok(draft.freeze()),
     }
 }

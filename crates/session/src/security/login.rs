@@ -10,14 +10,14 @@ use samyama_config::{Authentication, Config};
 use samyama_replica::catalog::{SharedCatalog, SystemCatalog};
 
 use super::attempts::Attempts;
-use super::oidc::{Proven, Refused, TokenVerifier};
-use super::principal::{Logon, Principal, TokenClaims};
-use super::{Actor, Audit, Authority, ConnectionThrottle, Event, HashingFailed, Passwords};
+use super::oidc::{Rejected, TokenVerifier, VerifiedToken};
+use super::principal::{Login, Principal, TokenClaims};
+use super::{Actor, Audit, ConnectionThrottle, Event, HashingFailed, Passwords, SecurityLease};
 use crate::database::Database;
 use crate::failures;
 
 /// The scheme that a member uses to forward for an authenticated client. Restricted to members. The
-/// credentials are the [`Logon`] as JSON.
+/// credentials are the [`Login`] as JSON.
 pub const FORWARDED: &str = "samyama-forwarded";
 
 /// How long to try catching up with `system` after a password mismatch.
@@ -28,7 +28,7 @@ const FIRST_USER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The source of a login attempt.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct LogonOrigin {
+pub struct LoginOrigin {
     pub address: Option<SocketAddr>,
     /// Whether the session was forwarded by another member.
     pub is_forwarded: bool,
@@ -36,7 +36,7 @@ pub struct LogonOrigin {
 
 /// Authentication state shared by a node's sessions and HTTP requests.
 pub struct Security {
-    pub authority: Arc<Authority>,
+    pub lease: Arc<SecurityLease>,
     pub passwords: Arc<Passwords>,
     /// None if no identity provider is configured.
     pub tokens: Option<Arc<TokenVerifier>>,
@@ -50,7 +50,7 @@ impl Security {
     /// A thread cannot be started, the audit log cannot be opened, or the keys for tokens cannot be read.
     pub fn start(config: &Config, system: Arc<Database>, catalog: Arc<SharedCatalog>) -> io::Result<Self> {
         Ok(Self {
-            authority: Arc::new(Authority::new(config, system, catalog)),
+            lease: Arc::new(SecurityLease::new(config, system, catalog)),
             passwords: Passwords::start()?,
             tokens: TokenVerifier::new(&config.oidc).map_err(io::Error::other)?.map(Arc::new),
             audit: Audit::open(
@@ -64,17 +64,17 @@ impl Security {
     }
 
     /// Returns whether clients must log in.
-    pub fn requires_logon(&self) -> bool {
-        self.authority.requires_logon(&self.authority.catalog.load())
+    pub fn requires_login(&self) -> bool {
+        self.lease.requires_login(&self.lease.catalog.load())
     }
 
     /// Waits while there are no users, because the leader is just about to create the first one.
     async fn wait_for_users(&self) {
-        let mut changes = self.authority.catalog.changes();
+        let mut changes = self.lease.catalog.changes();
         drop(
             tokio::time::timeout(
                 FIRST_USER_TIMEOUT,
-                changes.wait_for(|_| !self.authority.catalog.load().users.is_empty()),
+                changes.wait_for(|_| !self.lease.catalog.load().users.is_empty()),
             )
             .await,
         );
@@ -82,7 +82,7 @@ impl Security {
 
     /// Returns whether an initial user must be created before anyone can log in.
     pub fn needs_first_user(&self) -> bool {
-        self.authority.authentication == Authentication::On
+        self.lease.authentication == Authentication::On
     }
 
     /// Authenticates a client. The caller checks the lease.
@@ -90,67 +90,67 @@ impl Security {
     /// # Errors
     /// The credentials are invalid or there were too many attempts. The error does not reveal whether the
     /// user exists.
-    pub async fn log_on(&self, auth: &Auth, client: LogonOrigin) -> Result<Principal, Failure> {
+    pub async fn log_in(&self, auth: &Auth, client: LoginOrigin) -> Result<Principal, Failure> {
         let name = auth.principal.clone().unwrap_or_default();
-        let requires_logon = self.requires_logon();
+        let requires_login = self.requires_login();
         match auth.scheme.as_ref() {
             FORWARDED if client.is_forwarded => return forwarded_user(auth),
             "none" | "" if client.is_forwarded => return Ok(Principal::Claimed(name)),
             // Credentials are accepted even if authentication is disabled, because some tools always send
             // them.
-            "none" | "basic" | "bearer" | "" if !requires_logon => return Ok(Principal::Claimed(name)),
+            "none" | "basic" | "bearer" | "" if !requires_login => return Ok(Principal::Claimed(name)),
             "basic" => self.wait_for_users().await,
             "bearer" if let Some(tokens) = &self.tokens => {
-                return self.log_on_with_token(tokens, auth, client).await;
+                return self.log_in_with_token(tokens, auth, client).await;
             }
-            "none" | "" => return Err(self.refused(&name, client, failures::not_logged_on())),
-            other => return Err(self.refused(&name, client, failures::unknown_scheme(other))),
+            "none" | "" => return Err(self.rejected(&name, client, failures::not_logged_in())),
+            other => return Err(self.rejected(&name, client, failures::unknown_scheme(other))),
         }
-        if !self.authority.catalog.load().is_initialised() {
-            return Err(failures::not_initialised());
+        if !self.lease.catalog.load().is_initialized() {
+            return Err(failures::not_initialized());
         }
         let password = auth.credentials.clone().unwrap_or_default();
         let checked = self.check_password(&name, &password, client).await;
         let (stored, catalog) =
-            (checked.map_err(|failure| self.refused(&name, client, failure))?, self.authority.catalog.load());
+            (checked.map_err(|failure| self.rejected(&name, client, failure))?, self.lease.catalog.load());
         // The user may have been replaced while the hash was computed.
         if stored_hash(&catalog, &name) != Some(stored) {
-            return Err(self.refused(&name, client, failures::wrong_credentials()));
+            return Err(self.rejected(&name, client, failures::wrong_credentials()));
         }
-        self.audit.note(Event::LoggedOn, Actor::new(&name, client.address), "");
-        Ok(Principal::User(Arc::new(Logon::new(&catalog, name, None))))
+        self.audit.record(Event::LoggedOn, Actor::new(&name, client.address), "");
+        Ok(Principal::User(Arc::new(Login::new(&catalog, name, None))))
     }
 
-    async fn log_on_with_token(
+    async fn log_in_with_token(
         &self,
         tokens: &TokenVerifier,
         auth: &Auth,
-        client: LogonOrigin,
+        client: LoginOrigin,
     ) -> Result<Principal, Failure> {
         let checked = tokens.check(auth.credentials.as_deref().unwrap_or_default()).await;
-        let Proven { user, until_ns } = checked.map_err(|refused| {
-            let Refused { failure, why } = refused;
-            self.throttle.note(client.address);
-            self.audit.note(Event::LogonFailed, Actor::new("", client.address), &why);
+        let VerifiedToken { user, until_ns } = checked.map_err(|rejected| {
+            let Rejected { failure, reason } = rejected;
+            self.throttle.record(client.address);
+            self.audit.record(Event::LogonFailed, Actor::new("", client.address), &reason);
             failure
         })?;
-        let may_log_on = || self.authority.catalog.load().roles_of(&user.name, Some(&user)).is_some();
+        let may_log_in = || self.lease.catalog.load().roles_of(&user.name, Some(&user)).is_some();
         // A role may have just been granted on another node.
-        let is_welcome = may_log_on() || (self.authority.catch_up(CATCH_UP_TIMEOUT).await && may_log_on());
-        if !is_welcome {
-            let why = "the user is suspended, or has no role in the database or through oidc.group_roles";
-            self.audit.note(Event::LogonFailed, Actor::new(&user.name, client.address), why);
+        let is_allowed = may_log_in() || (self.lease.catch_up(CATCH_UP_TIMEOUT).await && may_log_in());
+        if !is_allowed {
+            let reason = "the user is suspended, or has no role in the database or through oidc.group_roles";
+            self.audit.record(Event::LogonFailed, Actor::new(&user.name, client.address), reason);
             return Err(failures::wrong_token());
         }
-        self.audit.note(Event::LoggedOn, Actor::new(&user.name, client.address), "with a token");
+        self.audit.record(Event::LoggedOn, Actor::new(&user.name, client.address), "with a token");
         let name = Arc::clone(&user.name);
         let token = TokenClaims { user, until_ns };
-        Ok(Principal::User(Arc::new(Logon::new(&self.authority.catalog.load(), name, Some(token)))))
+        Ok(Principal::User(Arc::new(Login::new(&self.lease.catalog.load(), name, Some(token)))))
     }
 
     /// Audits a failed login and returns its failure.
-    pub fn refused(&self, name: &str, client: LogonOrigin, failure: Failure) -> Failure {
-        self.audit.note(Event::LogonFailed, Actor::new(name, client.address), &failure.message);
+    pub fn rejected(&self, name: &str, client: LoginOrigin, failure: Failure) -> Failure {
+        self.audit.record(Event::LogonFailed, Actor::new(name, client.address), &failure.message);
         failure
     }
 
@@ -162,7 +162,7 @@ impl Security {
         &self,
         name: &Arc<str>,
         password: &Arc<str>,
-        client: LogonOrigin,
+        client: LoginOrigin,
     ) -> Result<Arc<str>, Failure> {
         let failures = self.attempts.of(name, client.address);
         let mut failures = failures.lock().await;
@@ -171,33 +171,33 @@ impl Security {
         if !failures.may_try(Instant::now()) {
             return Err(failures::too_many_attempts());
         }
-        let mut stored = stored_hash(&self.authority.catalog.load(), name);
+        let mut stored = stored_hash(&self.lease.catalog.load(), name);
         // Do not reset the failure count, or a busy client would grant new attempts to an attacker at the
         // same address.
-        if let Some(stored) = stored.clone().filter(|stored| self.passwords.is_remembered(password, stored)) {
+        if let Some(stored) = stored.clone().filter(|stored| self.passwords.is_cached(password, stored)) {
             return Ok(stored);
         }
         // Count the attempt first. Otherwise an attacker could disconnect whenever the response is not
         // immediate.
-        failures.note(false, Instant::now());
+        failures.record(false, Instant::now());
         let mut matches = self.verify(password, stored.as_ref(), client).await;
-        if !matches && self.authority.catch_up(CATCH_UP_TIMEOUT).await {
-            let newer = stored_hash(&self.authority.catalog.load(), name);
+        if !matches && self.lease.catch_up(CATCH_UP_TIMEOUT).await {
+            let newer = stored_hash(&self.lease.catalog.load(), name);
             if newer != stored {
                 matches = self.verify(password, newer.as_ref(), client).await;
                 stored = newer;
             }
         }
         if matches {
-            failures.note(true, Instant::now());
+            failures.record(true, Instant::now());
         } else {
             failures.restart_pause(Instant::now());
-            self.throttle.note(client.address);
+            self.throttle.record(client.address);
         }
         stored.filter(|_| matches).ok_or_else(failures::wrong_credentials)
     }
 
-    async fn verify(&self, password: &Arc<str>, stored: Option<&Arc<str>>, client: LogonOrigin) -> bool {
+    async fn verify(&self, password: &Arc<str>, stored: Option<&Arc<str>>, client: LoginOrigin) -> bool {
         self.attempts
             .in_turn(client.address, self.passwords.verify(password, stored), |matches| *matches)
             .await
@@ -207,15 +207,15 @@ impl Security {
     ///
     /// # Errors
     /// The hash could not be computed.
-    pub async fn hash(&self, password: &Arc<str>, client: LogonOrigin) -> Result<Arc<str>, HashingFailed> {
+    pub async fn hash(&self, password: &Arc<str>, client: LoginOrigin) -> Result<Arc<str>, HashingFailed> {
         self.attempts.in_turn(client.address, self.passwords.hash(password), |_| true).await
     }
 }
 
 /// Returns the user asserted by a forwarding member.
 fn forwarded_user(auth: &Auth) -> Result<Principal, Failure> {
-    let logon = serde_json::from_str(auth.credentials.as_deref().unwrap_or_default());
-    logon
+    let login = serde_json::from_str(auth.credentials.as_deref().unwrap_or_default());
+    login
         .map(Principal::User)
         .map_err(|error| failures::invalid(format!("The forwarded user cannot be read: {error}.")))
 }

@@ -11,12 +11,12 @@ use samyama_exec::expression::functions::to_text;
 use samyama_exec::{ExecError, Reservation, WaitLimits};
 use samyama_graph::{Effect, Graph, View};
 use samyama_replica::history::History;
-use samyama_replica::history::past::{PastError, graph_before};
+use samyama_replica::history::time_travel::{TimeTravelError, graph_before};
 
-use super::request::Moment;
+use super::request::PointInTime;
 use super::time_value;
 use crate::database::Database;
-use crate::database::past_graphs::PastGraph;
+use crate::database::historical_graphs::HistoricalGraph;
 use crate::node::resources::SessionState;
 use crate::shares::memory::{Charge, TenantMemory};
 
@@ -28,30 +28,37 @@ const STEP: (u32, isize) = (256, 256 << 10);
 const CLOCK_SKEW_US_MAX: u64 = 1_000_000;
 
 /// Returns whether this node is certain to have applied every transaction up to a point in time.
-pub fn is_applied(database: &Database, moment: Moment) -> bool {
+pub fn is_applied(database: &Database, point_in_time: PointInTime) -> bool {
     let last = database.published().view.transaction_number();
-    match moment {
-        Moment::Transaction(number) => number <= last,
-        Moment::Time(time_us) => {
+    match point_in_time {
+        PointInTime::Transaction(number) => number <= last,
+        PointInTime::Time(time_us) => {
             database.replica.history.lock().position(last).is_some_and(|last| time_us <= last.commit_us)
         }
     }
 }
 
-/// Returns the last transaction at a point in time. `present` is the reader's view.
-pub fn number_of(session: &SessionState, moment: Moment, present: &Graph) -> Result<u64, ExecError> {
-    let (SessionState { node_context, database, .. }, last) = (session, present.transaction_number());
-    match moment {
-        Moment::Transaction(number) if number <= last => Ok(number),
-        Moment::Transaction(number) => {
+/// Returns the last transaction at a point in time. `current` is the reader's view.
+pub fn number_of(
+    session: &SessionState,
+    point_in_time: PointInTime,
+    current: &Graph,
+) -> Result<u64, ExecError> {
+    let (SessionState { node_context, database, .. }, last) = (session, current.transaction_number());
+    match point_in_time {
+        PointInTime::Transaction(number) if number <= last => Ok(number),
+        PointInTime::Transaction(number) => {
             Err(unknown(format!("There is no transaction {number}: the last one is {last}.")))
         }
-        Moment::Time(time_us) if time_us > microseconds(now_ns()) + CLOCK_SKEW_US_MAX => {
+        PointInTime::Time(time_us) if time_us > microseconds(now_ns()) + CLOCK_SKEW_US_MAX => {
             Err(unknown(format!("{} is in the future.", text_of(time_us))))
         }
-        Moment::Time(time_us) => {
-            let created_us =
-                node_context.catalog().databases.get(&database.name).map_or(0, |one| one.created_ms * 1_000);
+        PointInTime::Time(time_us) => {
+            let created_us = node_context
+                .catalog()
+                .databases
+                .get(&database.name)
+                .map_or(0, |record| record.created_ms * 1_000);
             let history = database.replica.history.lock();
             match history.position_at(time_us) {
                 Some(position) if position.commit_us == 0 && time_us < created_us => {
@@ -64,37 +71,41 @@ pub fn number_of(session: &SessionState, moment: Moment, present: &Graph) -> Res
     }
 }
 
-/// Returns the graph after transaction `number`, which must not be after `present`. Blocks this thread until
+/// Returns the graph after transaction `number`, which must not be after `current`. Blocks this thread until
 /// it is built.
 pub fn graph_at(
     session: &SessionState,
     number: u64,
-    present: &View,
+    current: &View,
     limits: &WaitLimits,
-) -> Result<Arc<PastGraph>, ExecError> {
-    let past = &session.database.past;
-    if number == present.transaction_number() {
-        return Ok(Arc::new(PastGraph { view: present.clone(), _charge: None }));
+) -> Result<Arc<HistoricalGraph>, ExecError> {
+    let time_travel = &session.database.time_travel;
+    if number == current.transaction_number() {
+        return Ok(Arc::new(HistoricalGraph { view: current.clone(), _charge: None }));
     }
     let _building = loop {
-        if let Some(found) = past.find(number) {
+        if let Some(found) = time_travel.find(number) {
             return Ok(found);
         }
         if !limits.may_wait {
             return Err(ExecError::budget_spent());
         }
         limits.check()?;
-        if let Some(guard) = past.building.try_lock_for(POLL_INTERVAL).filter(|_| past.find(number).is_none())
+        if let Some(guard) =
+            time_travel.building.try_lock_for(POLL_INTERVAL).filter(|_| time_travel.find(number).is_none())
         {
             break guard;
         }
     };
-    let nearest =
-        past.in_use.lock().range(number..present.transaction_number()).find_map(|(_, one)| one.upgrade());
-    let later = nearest.as_ref().map_or(present, |nearest| &nearest.view);
+    let nearest = time_travel
+        .in_use
+        .lock()
+        .range(number..current.transaction_number())
+        .find_map(|(_, graph)| graph.upgrade());
+    let later = nearest.as_ref().map_or(current, |nearest| &nearest.view);
     let built = Arc::new(untracked(|| build(session, number, later, limits))?);
-    past.in_use.lock().insert(number, Arc::downgrade(&built));
-    past.keep(&built);
+    time_travel.in_use.lock().insert(number, Arc::downgrade(&built));
+    time_travel.keep(&built);
     Ok(built)
 }
 
@@ -103,7 +114,7 @@ fn build(
     number: u64,
     later: &View,
     limits: &WaitLimits,
-) -> Result<PastGraph, ExecError> {
+) -> Result<HistoricalGraph, ExecError> {
     let Database { replica, .. } = &*session.database;
     let history = replica.history.lock().clone();
     let segments = history.segments_after(number, usize::MAX).ok_or_else(|| not_kept(&history))?;
@@ -117,17 +128,17 @@ fn build(
     };
     let step = |graph: &Graph, inverse: &Effect| meter.step(graph.index_growth_bytes(inverse), limits);
     let view = graph_before(later, &segments, step).map_err(|error| match error {
-        PastError::TooLarge(large) => gone(format!(
+        TimeTravelError::TooLarge(large) => gone(format!(
             "Transaction {large} was too large for the history to retain its old values (history.bytes_max, \
              limits.memory_bytes_max), so no earlier state can be read."
         )),
-        PastError::Inconsistent(why) => {
-            ExecError::internal(format!("the history is inconsistent with the graph: {why}"))
+        TimeTravelError::Inconsistent(reason) => {
+            ExecError::internal(format!("the history is inconsistent with the graph: {reason}"))
         }
-        PastError::Stopped(error) => error,
+        TimeTravelError::Stopped(error) => error,
     })?;
     meter.check(0, limits)?;
-    Ok(PastGraph { view, _charge: meter.charge })
+    Ok(HistoricalGraph { view, _charge: meter.charge })
 }
 
 /// Charges the memory of a graph while it is built.

@@ -13,10 +13,10 @@ use samyama_replica::state::{Published, ReadPosition};
 
 use super::{ClientSession, until};
 use crate::admit::options::TransactionSettings;
-use crate::database::past_graphs::PastGraph;
-use crate::failures::of_execution;
-use crate::history::past;
-use crate::history::request::{HistoryRequest, Moment};
+use crate::database::historical_graphs::HistoricalGraph;
+use crate::failures::from_exec_error;
+use crate::history::request::{HistoryRequest, PointInTime};
+use crate::history::time_travel;
 
 impl ClientSession {
     pub(super) async fn requested_view(
@@ -24,46 +24,49 @@ impl ClientSession {
         settings: &TransactionSettings,
         request: &HistoryRequest,
     ) -> Result<(Arc<Published>, ReadPosition), Failure> {
-        let failed = |error| of_execution(&error, settings.client_timeout);
+        let failed = |error| from_exec_error(&error, settings.client_timeout);
         let known = || settings.known_read_index(Instant::now());
         match request {
             HistoryRequest::ChangesAfter(cursor, time) => {
                 let changed = settings.database.replica.wait_for_transaction(cursor.next_number(), *time);
                 until(settings.deadline, changed.map(Ok)).await.map_err(failed)?;
-                self.present_view(settings, known()).await
+                self.current_view(settings, known()).await
             }
-            HistoryRequest::AsOf(moment, kept) => {
+            HistoryRequest::AsOf(point_in_time, kept) => {
                 // Time travel results are the same at every consistency level, so a possibly lagging member
                 // asks the leader.
-                let known = known().filter(|_| past::is_applied(&settings.database, *moment));
-                let (present, position) = self.present_view(settings, known).await?;
-                let graph = self.past_graph(settings, *moment, present.view.clone()).await.map_err(failed)?;
+                let known = known().filter(|_| time_travel::is_applied(&settings.database, *point_in_time));
+                let (current, position) = self.current_view(settings, known).await?;
+                let graph = self
+                    .historical_graph(settings, *point_in_time, current.view.clone())
+                    .await
+                    .map_err(failed)?;
                 let view = kept.get_or_init(|| graph).view.clone();
-                Ok((Arc::new(Published { view, ..*present }), position))
+                Ok((Arc::new(Published { view, ..*current }), position))
             }
         }
     }
 
-    async fn past_graph(
+    async fn historical_graph(
         &self,
         settings: &TransactionSettings,
-        moment: Moment,
-        present: View,
-    ) -> Result<Arc<PastGraph>, ExecError> {
+        point_in_time: PointInTime,
+        current: View,
+    ) -> Result<Arc<HistoricalGraph>, ExecError> {
         let (database, resources) = (&settings.database, Arc::clone(&settings.database.resources));
         let session = Arc::clone(&database.session);
-        let number = past::number_of(&session, moment, &present)?;
-        if let Some(found) = database.past.find(number) {
+        let number = time_travel::number_of(&session, point_in_time, &current)?;
+        if let Some(found) = database.time_travel.find(number) {
             return Ok(found);
         }
         let threads = &self.client.node_context.shares.read_threads;
-        let place = until(settings.deadline, threads.acquire(&database.tenant).map(Ok)).await?;
+        let slot = until(settings.deadline, threads.acquire(&database.tenant).map(Ok)).await?;
         let limits = WaitLimits { may_wait: true, until: settings.deadline, cancel: self.new_cancel_flag() };
         let build = move || {
-            let _place = place;
+            let _slot = slot;
             resources.scheduler.iter().for_each(|scheduler| scheduler.begin_run());
             // Unwind-safe because only a draft is modified.
-            let built = panics::contained(|| past::graph_at(&session, number, &present, &limits));
+            let built = panics::contained(|| time_travel::graph_at(&session, number, &current, &limits));
             resources.scheduler.iter().for_each(|scheduler| scheduler.end_run());
             built.unwrap_or_else(|id| Err(error_unchanged(id)))
         };

@@ -10,20 +10,20 @@ use samyama_graph::{Map, Value};
 use samyama_raft::MemberId;
 
 use crate::failures::{self};
-use crate::forward::{ForwardConnection, ForwardError, Forwarder, Seen};
+use crate::forward::{ForwardConnection, ForwardError, Forwarder, RecordDigest};
 use crate::run::ContainedSession;
 use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
 
 pub(super) enum PartLocation {
-    Here(Box<ContainedSession>),
-    There(Box<Remote>),
+    Local(Box<ContainedSession>),
+    Remote(Box<Remote>),
 }
 
 impl PartLocation {
     /// Returns whether the failure of any statement ends the transaction. Another member then ignores all further requests.
     pub fn ends_at_any_failure(&self) -> bool {
-        matches!(self, PartLocation::There(_))
+        matches!(self, PartLocation::Remote(_))
     }
 
     pub async fn begin<R: RecordSink>(
@@ -32,16 +32,16 @@ impl PartLocation {
         records: &mut R,
     ) -> Result<(), Failure> {
         match self {
-            PartLocation::Here(session) => session.begin(options).await.map(drop),
-            PartLocation::There(remote) => remote.begin(&options, records).await,
+            PartLocation::Local(session) => session.begin(options).await.map(drop),
+            PartLocation::Remote(remote) => remote.begin(&options, records).await,
         }
     }
 
     /// Sends a statement. Returns the number of its result.
     pub async fn run(&mut self, text: Arc<str>, parameters: Arc<Map>) -> Result<Option<i64>, Failure> {
         match self {
-            PartLocation::Here(session) => session.run(text, parameters, None).await.map(|reply| reply.qid),
-            PartLocation::There(remote) => remote.run(&text, &parameters).map(Some),
+            PartLocation::Local(session) => session.run(text, parameters, None).await.map(|reply| reply.qid),
+            PartLocation::Remote(remote) => remote.run(&text, &parameters).map(Some),
         }
     }
 
@@ -53,14 +53,14 @@ impl PartLocation {
         records: &mut R,
     ) -> Result<PullReply, Failure> {
         match self {
-            PartLocation::Here(session) => session.pull(result, n, false, records).await,
-            PartLocation::There(remote) => remote.pull(result.unwrap_or(0), n, false, records).await,
+            PartLocation::Local(session) => session.pull(result, n, false, records).await,
+            PartLocation::Remote(remote) => remote.pull(result.unwrap_or(0), n, false, records).await,
         }
     }
 
     /// Waits for `next`. Meanwhile the transaction ends if it is terminated or out of time, which frees its views.
-    pub async fn rest_until<T>(&mut self, next: impl Future<Output = T>) -> T {
-        let PartLocation::Here(session) = self else { return next.await };
+    pub async fn idle_until<T>(&mut self, next: impl Future<Output = T>) -> T {
+        let PartLocation::Local(session) = self else { return next.await };
         tokio::select! {
             biased;
             value = next => value,
@@ -75,8 +75,10 @@ impl PartLocation {
         records: &mut R,
     ) -> Result<(), Failure> {
         match self {
-            PartLocation::Here(session) => session.abandon(result),
-            PartLocation::There(remote) => drop(remote.pull(result.unwrap_or(0), None, true, records).await?),
+            PartLocation::Local(session) => session.abandon(result),
+            PartLocation::Remote(remote) => {
+                drop(remote.pull(result.unwrap_or(0), None, true, records).await?)
+            }
         }
         Ok(())
     }
@@ -84,14 +86,14 @@ impl PartLocation {
     /// Commits, and returns the bookmark.
     pub async fn commit(&mut self) -> Result<Arc<str>, Failure> {
         match self {
-            PartLocation::Here(session) => session.commit(Value::Null).await.map(|reply| reply.bookmark),
-            PartLocation::There(remote) => remote.commit().await,
+            PartLocation::Local(session) => session.commit(Value::Null).await.map(|reply| reply.bookmark),
+            PartLocation::Remote(remote) => remote.commit().await,
         }
     }
 
     /// Aborts all open work. For a remote part, closing the connection has that effect.
     pub async fn end(&mut self) {
-        if let PartLocation::Here(session) = self {
+        if let PartLocation::Local(session) = self {
             session.reset().await;
         }
     }
@@ -113,7 +115,7 @@ pub(super) struct OpenForward {
     forward: ForwardConnection,
     /// A forwarding connection aborts when the leader changes. A part stays on its member, so this channel's
     /// value is constant.
-    _place: watch::Sender<Option<MemberId>>,
+    _location: watch::Sender<Option<MemberId>>,
     /// The number of statements so far.
     result: usize,
     is_read_only: bool,
@@ -132,7 +134,7 @@ impl Remote {
             let mut begun = self.begin_at(node, options, records).await;
             if may_be_pooled && matches!(begun, Err(ForwardError::Lost(_))) {
                 // The member may have restarted since its connections were put into the pool.
-                self.forwarder.forget(node);
+                self.forwarder.evict_idle(node);
                 begun = self.begin_at(node, options, records).await;
             }
             match begun {
@@ -140,10 +142,10 @@ impl Remote {
                     self.open = Some(open);
                     return Ok(());
                 }
-                Err(ForwardError::Answered(told))
-                    if told.code != codes::NOT_A_LEADER && !failures::is_not_done(&told) =>
+                Err(ForwardError::Remote(recorded))
+                    if recorded.code != codes::NOT_A_LEADER && !failures::is_not_done(&recorded) =>
                 {
-                    return Err(told);
+                    return Err(recorded);
                 }
                 Err(error) => failure = error.into_failure(node),
             }
@@ -157,17 +159,17 @@ impl Remote {
         options: &TransactionOptions,
         records: &mut R,
     ) -> Result<OpenForward, ForwardError> {
-        let place = watch::Sender::new(Some(node));
+        let location = watch::Sender::new(Some(node));
         let bookmark_prefix = Arc::clone(&self.bookmark_prefix);
         let mut forward = self
             .forwarder
-            .open(node, &self.principal, &self.info, bookmark_prefix, place.subscribe(), &self.memory)
+            .open(node, &self.principal, &self.info, bookmark_prefix, location.subscribe(), &self.memory)
             .await?;
         forward.begin(options)?;
         // The member only checks the database and its leadership on the first statement.
         forward.run("RETURN 1", &Map::new(), None)?;
-        forward.pull(0, None, true, records, &mut Seen::default(), Seen::default()).await?;
-        Ok(OpenForward { forward, _place: place, result: 1, is_read_only: options.read_only })
+        forward.pull(0, None, true, records, &mut RecordDigest::default(), RecordDigest::default()).await?;
+        Ok(OpenForward { forward, _location: location, result: 1, is_read_only: options.read_only })
     }
 
     fn run(&mut self, text: &str, parameters: &Map) -> Result<i64, Failure> {
@@ -188,8 +190,10 @@ impl Remote {
         let open = self.open.as_mut().ok_or_else(failures::leader_lost)?;
         let (node, statement) = (open.forward.node(), result as usize);
         let sent_at = Instant::now();
-        let pulled =
-            open.forward.pull(statement, n, discard, records, &mut Seen::default(), Seen::default()).await;
+        let pulled = open
+            .forward
+            .pull(statement, n, discard, records, &mut RecordDigest::default(), RecordDigest::default())
+            .await;
         pulled.or_else(|error| self.forwarder.check_retry(node, sent_at).and(Err(error.into_failure(node))))
     }
 
@@ -197,10 +201,10 @@ impl Remote {
         let mut open = self.open.take().ok_or_else(failures::leader_lost)?;
         match open.forward.commit_unkeyed().await {
             Ok(bookmark) => {
-                self.forwarder.give_back(open.forward);
+                self.forwarder.release(open.forward);
                 Ok(bookmark)
             }
-            Err(ForwardError::Answered(failure)) => Err(failure),
+            Err(ForwardError::Remote(failure)) => Err(failure),
             // The part that writes commits after those that read, so nothing is committed yet.
             Err(error) if open.is_read_only => Err(error.into_failure(open.forward.node())),
             Err(_) => Err(failures::unknown()),
