@@ -1,12 +1,10 @@
-"""Measures Samyama and etcd side by side: three processes each, every write on the disks of a majority.
+"""Compares three-node clusters of Samyama and etcd, with every write durable on a majority.
 
 ``make bench NAME=etcd`` runs it. It builds etcd and a load generator from ``benchmarks/etcd``, starts both clusters,
-and sends them the same loads in turns, so that a machine that becomes slower or faster changes both alike. A write
-stores a value of 200 bytes under a new key; a read is linearizable and returns one value. Both load generators ask the
-leader.
+and sends them the same loads alternately, so that machine noise affects both equally. A write stores a value of 200
+bytes under a new key; a read is linearizable and returns one value. Both load generators connect to the leader.
 
-It also prints the latencies and rates that Samyama's first design promised, beside the measured ones. Stale reads go
-to all nodes.
+It also compares the measured latencies and rates with the original design targets. Stale reads go to all nodes.
 """
 
 from __future__ import annotations
@@ -44,22 +42,22 @@ from samyama.testing.ports import PortBlock
 SOURCES = Path(__file__).parent / "etcd"
 PROGRAMS = Path(__file__).parents[1] / "target" / "etcd"
 VALUE_BYTES = 200
-#: Reads ask for one of these keys.
+#: The number of keys that are read.
 KEYS = 10_000
 READ = "MATCH (n:Key {id: $id}) RETURN n.value"
 WRITE = "CREATE (:Key {id: $id, value: $value})"
-#: The delay of each message between the data centres of the first design: a round trip takes 10 ms.
+#: One-way delay between data centres in the original design: a round trip takes 10 ms.
 BETWEEN_CENTRES_MS = 5.0
 
 
 class Shape(msgspec.Struct, frozen=True):
-    """One load, and how many times etcd's rate it is meant to reach."""
+    """A workload, and its target throughput relative to etcd."""
 
     operation: str
     connections: int
     depth: int
     goal: float
-    #: What Samyama's reads promise. etcd's reads are always linearizable.
+    #: Samyama's read consistency. etcd's reads are always linearizable.
     read_level: str = "linearizable"
 
 
@@ -77,7 +75,7 @@ SHAPES = [
 
 
 class Rate(msgspec.Struct, frozen=True):
-    """What one run of one load found."""
+    """The result of one run."""
 
     per_s: float
     p50_us: float
@@ -121,11 +119,11 @@ class Etcd:
             self._guard.watch(process.pid)
             self._processes.append(process)
         self.endpoint = f"127.0.0.1:{clients[0]}"
-        wait_until("a leader of etcd", lambda: self._leads(clients), 60)
+        wait_until("an etcd leader", lambda: self._leads(clients), 60)
         return self
 
     def _leads(self, clients: list[int]) -> bool:
-        """Find the leader. Its metrics say that it is one."""
+        """Find the leader from the metrics."""
         for client in clients:
             try:
                 with urllib.request.urlopen(f"http://127.0.0.1:{client}/metrics") as answer:
@@ -160,9 +158,9 @@ class Etcd:
         text = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
         found = json.loads(text)
         if found["errors"]:
-            raise RuntimeError(f"etcd answered {found['errors']} requests with errors")
+            raise RuntimeError(f"etcd failed {found['errors']} requests")
         if shape.operation == "put":
-            # Keys that the warm-up wrote, and those that were under way at the end, are used up, too.
+            # Skip the keys of the warm-up and of requests that were in flight at the end.
             self._next_key += 3 * found["operations"] + 100_000
         return Rate(found["per_s"], found["p50_us"], found["p99_us"])
 
@@ -252,9 +250,9 @@ def _median(rates: tuple[Rate, ...]) -> Rate:
 def first_design(
     single: Samyama, three: Samyama, far: Samyama, duration_ms: int
 ) -> Iterator[list[str]]:
-    """Yield a row for each promise of the first design, with what was measured.
+    """Yield a row for each original design target, with its measurement.
 
-    The design gave latencies of writes (P50 and P99), and reads and writes a second.
+    The targets are write latencies (P50 and P99), and reads and writes per second.
     """
 
     def latency(samyama: Samyama) -> str:
@@ -272,10 +270,10 @@ def first_design(
     ratio = statistics.median(of_three / of_one for of_one, of_three in pairs)
     yield ["three nodes against one: P50 of a write", "1.5 times", f"{ratio:.1f} times"]
     yield ["two data centres: a write", "15 / 45 ms", latency(far)]
-    yield ["one node: reads / writes a second", "150,000 / 80,000", throughput(single)]
-    yield ["three nodes: reads / writes a second", "50,000 / 25,000", throughput(three)]
+    yield ["one node: reads / writes per second", "150,000 / 80,000", throughput(single)]
+    yield ["three nodes: reads / writes per second", "50,000 / 25,000", throughput(three)]
     yield [
-        "three nodes, stale reads: reads / writes a second",
+        "three nodes, stale reads: reads / writes per second",
         "450,000 / 25,000",
         throughput(three, "stale"),
     ]
@@ -313,7 +311,7 @@ def _print(
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("--seconds", type=float, default=5.0, help="of each run of a load")
+    parser.add_argument("--seconds", type=float, default=5.0, help="duration of each run")
     parser.add_argument("--rounds", type=int, default=5, help="runs of each load")
     parser.add_argument("--only", choices=["etcd", "design"], help="one of the two tables")
     arguments = parser.parse_args()
@@ -341,7 +339,7 @@ def main() -> None:
             two_centres(distant)
             _print(
                 console,
-                "The first design's promises",
+                "Original design targets",
                 ["", "promised", "measured"],
                 lambda: first_design(single, three, far, duration_ms),
             )

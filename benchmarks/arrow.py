@@ -46,7 +46,7 @@ def _load(ours: samyama.Database, theirs: Any, directory: Path) -> None:
 
 
 def _compare(ways: dict[str, Callable[[], Any]]) -> None:
-    """Runs the ways in turns, so that a busy machine slows all of them alike."""
+    """Alternates the variants, so that machine noise affects them equally."""
     times_s: dict[str, list[float]] = {name: [] for name in ways}
     tables = {}
     for _ in range(RUNS):

@@ -49,7 +49,7 @@ def main() -> None:
         "baseline", type=Path, help="where `pip install --target` put the other build"
     )
     parser.add_argument("--rounds", type=int, default=20)
-    parser.add_argument("--duration-ms", type=int, default=500, help="of each measurement")
+    parser.add_argument("--duration-ms", type=int, default=500, help="duration of each measurement")
     options = parser.parse_args()
     if not (options.baseline / "samyama").is_dir():
         parser.error(f"{options.baseline} has no package samyama")

@@ -1,7 +1,7 @@
-"""Measures bulk writes, the memory of a graph, a start from a snapshot, and the deletion of everything.
+"""Measures bulk writes, graph memory, startup from a snapshot, and bulk deletion.
 
-Processor times are those of the whole server process, so they include Bolt, the log and snapshots. Rates are by the
-clock, with one client that waits for each statement.
+CPU times are those of the whole server process, so they include Bolt, the log and snapshots. Rates use wall
+time, with one client that waits for each statement.
 """
 
 from __future__ import annotations
@@ -42,10 +42,10 @@ PARTS = (
     ("a node with one label", 1, EACH + "CREATE (:Person)"),
     ("a number", 2, EACH_NODE + "SET p.id = i, p.score = i / 7.0"),
     ("a date", 1, EACH_NODE + "SET p.day = date()"),
-    ("a text of 20 characters", 1, EACH_NODE + "SET p.name = 'the person' + (1000000000 + i)"),
-    ("one of 1,000 texts that repeat", 1, EACH_NODE + "SET p.city = 'the town number ' + i % 1000"),
-    ("an entry of an index on a number", 1, EACH_NODE + "SET p:ById"),
-    ("an entry of an index on a text", 1, EACH_NODE + "SET p:ByName"),
+    ("a string of 20 characters", 1, EACH_NODE + "SET p.name = 'the person' + (1000000000 + i)"),
+    ("one of 1,000 repeated strings", 1, EACH_NODE + "SET p.city = 'the town number ' + i % 1000"),
+    ("an index entry for a number", 1, EACH_NODE + "SET p:ById"),
+    ("an index entry for a string", 1, EACH_NODE + "SET p:ByName"),
     ("each of the first 3 relationships of a node", 3, LINK.format(3)),
     ("each of the next 7 relationships", 7, LINK.format(7)),
 )
@@ -60,7 +60,7 @@ class Figure(NamedTuple):
 
 
 def measure_memory(nodes: int) -> Iterator[Figure]:
-    """Yield by how much each part of a graph makes this process grow. The database has no log, which would grow too."""
+    """Yield the memory growth for each part of a graph. The database has no log, which would distort it."""
     with samyama.open() as database:
         database.execute_query("CREATE INDEX FOR (p:ById) ON (p.id)")
         database.execute_query("CREATE INDEX FOR (p:ByName) ON (p.name)")
@@ -77,7 +77,7 @@ def measure_memory(nodes: int) -> Iterator[Figure]:
 
 
 def measure_sizes(nodes: int, batch: int) -> Iterator[Figure]:
-    """Yield the price of a relationship in graphs of a hundredth and a tenth of the size."""
+    """Yield the cost of a relationship in graphs of a hundredth and a tenth of the size."""
     for size in (nodes // 100, nodes // 10):
         with Cluster(1) as cluster:
             yield from _fill(cluster.leader(), size, batch)
@@ -93,26 +93,26 @@ def measure_node(nodes: int, batch: int) -> Iterator[Figure]:
             return Figure(
                 f"memory: {name}",
                 (memory_bytes(node.pid, field) - empty_bytes) / nodes,
-                "bytes a node",
+                "bytes per node",
             )
 
         yield from _fill(node, nodes, batch)
-        yield Figure("making the graph", _processor_s(node) - empty_s, "s of processor")
-        yield memory("the peak while it was made, with the log", "VmHWM")
+        yield Figure("creating the graph", _processor_s(node) - empty_s, "s of CPU")
+        yield memory("peak during creation, with the log", "VmHWM")
         _take_snapshot(cluster, node)
         node.stop()
         began = time.perf_counter()
         node.restart(TIMEOUT_S)
         start_s = time.perf_counter() - began
-        yield Figure("a start without a graph", empty_s, "s of processor")
-        yield Figure("a start from a snapshot", start_s, "s by the clock")
-        yield Figure("a start from a snapshot", _processor_s(node), "s of processor")
-        yield memory("the peak of that start", "VmHWM")
+        yield Figure("startup without a graph", empty_s, "s of CPU")
+        yield Figure("startup from a snapshot", start_s, "s of wall time")
+        yield Figure("startup from a snapshot", _processor_s(node), "s of CPU")
+        yield memory("peak during that startup", "VmHWM")
         before_s = _processor_s(node)
         with _connected(node) as session:
             while node.status().nodes:
                 session.run(DELETE).consume()
-        yield Figure("deleting the graph", _processor_s(node) - before_s, "s of processor")
+        yield Figure("deleting the graph", _processor_s(node) - before_s, "s of CPU")
 
 
 def _fill(node: Node, nodes: int, batch: int) -> Iterator[Figure]:
@@ -139,7 +139,7 @@ def _fill(node: Node, nodes: int, batch: int) -> Iterator[Figure]:
                 waited_s += time.perf_counter() - started
             name = f"a graph of {nodes:,} nodes: creating {kind}"
             yield Figure(
-                name, (_processor_s(node) - before_s) / count * 1e6, "µs of processor each"
+                name, (_processor_s(node) - before_s) / count * 1e6, "µs of CPU each"
             )
             yield Figure(name, count / waited_s, "a second")
     status = node.status()
@@ -169,7 +169,7 @@ def _connected(node: Node) -> Iterator[samyama.Session]:
 
 
 def _processor_s(node: Node) -> float:
-    """Return the processor time of a node, including that of threads that have ended."""
+    """Return the CPU time of a node, including that of threads that have ended."""
     fields = Path(f"/proc/{node.pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
@@ -190,10 +190,10 @@ def memory_bytes(pid: int | None, field: str) -> int:
 @click.option(
     "--only",
     type=click.Choice(["memory", "sizes", "node"]),
-    help="Measure only the memory by part, the price of a relationship by graph size, or the life of one node.",
+    help="Measure only the memory by part, the cost of a relationship by graph size, or the lifecycle of one node.",
 )
 def main(nodes: int, batch: int, only: str | None) -> None:
-    """Measure bulk writes, memory, a start, and the deletion of a graph with 3.2 relationships a node."""
+    """Measure bulk writes, memory, startup, and the deletion of a graph with 3.2 relationships per node."""
     parts = {
         "memory": measure_memory(nodes),
         "sizes": measure_sizes(nodes, batch),

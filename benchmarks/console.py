@@ -1,7 +1,7 @@
 """Measures the console: a first visit, and a picture of 5,000 nodes and 20,000 relationships.
 
-``python -m benchmarks.console`` is what ``make bench NAME=console`` runs. Chromium paints without a graphics
-processor. The exit code is 1 if a first visit takes a second or more, or if the files have 1 MB or more.
+``python -m benchmarks.console`` is what ``make bench NAME=console`` runs. Chromium renders without a GPU. The exit
+code is 1 if a first visit takes a second or more, or if the files total 1 MB or more.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ VISITS = 5
 VISIT_MAX_MS, FILES_MAX_BYTES = 1_000, 1_000_000
 DRAG_S = 3
 
-#: Notes the first frame that has the editor and the first steps. Those need an answer of the database.
+#: Records the first frame with the editor and the tutorial, which needs a database response.
 NOTE_READY = """(function look() {
   if (document.querySelector(".cm-content") && document.querySelector(".lessons")) window.readyMs = performance.now();
   else requestAnimationFrame(look);
 })()"""
 TRANSFERRED = "performance.getEntries().reduce((sum, entry) => sum + (entry.transferSize ?? 0), 0)"
-#: Notes when the picture is painted. Each such frame copies one image.
+#: Records each repaint, which copies one image.
 NOTE_FRAMES = """canvas => {
   const context = canvas.getContext("2d");
   window.painted = [];
@@ -37,7 +37,7 @@ NOTE_FRAMES = """canvas => {
     CanvasRenderingContext2D.prototype.drawImage.apply(context, given);
   };
 }"""
-#: Moves the pressed mouse in every frame. Playwright's own moves each wait for an answer, which limits their rate.
+#: Moves the pressed mouse in every frame. Playwright's own moves each wait for a response, which limits their rate.
 MOVE = """async (canvas, [x, y, ms]) => {
   const start = performance.now();
   for (let now = start; now - start < ms; now = await new Promise(requestAnimationFrame)) {
@@ -114,14 +114,14 @@ def large_picture(console: Console) -> None:
     stand_s = time.perf_counter() - began
     size = f"{NODES:,} nodes, {RELATIONSHIPS:,} relationships"
     page.get_by_text(size).wait_for()
-    print(f"{size}: appear {seen_s:.1f} s and stand {stand_s:.1f} s after Run")
+    print(f"{size}: appear {seen_s:.1f} s and settle {stand_s:.1f} s after Run")
     page.screenshot(path=PICTURES / "large.png")
     node = page.locator("canvas").evaluate(ON_A_NODE)
-    print(f"dragging a node: {frames_per_s(page, *node):.0f} frames a second")
+    print(f"dragging a node: {frames_per_s(page, *node):.0f} frames per second")
     box = page.locator("canvas").bounding_box()
     assert box is not None
     rate = frames_per_s(page, box["x"] + box["width"] - 5, box["y"] + 5)
-    print(f"dragging the whole picture: {rate:.0f} frames a second")
+    print(f"dragging the whole picture: {rate:.0f} frames per second")
 
 
 def main() -> int:

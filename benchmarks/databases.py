@@ -1,4 +1,4 @@
-"""Measures what many databases cost on three nodes: when idle, under writes, and when a node dies."""
+"""Measures the overhead of many databases on three nodes: when idle, under writes, and when a node dies."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ __all__ = ["measure_databases"]
 
 WRITE = "CREATE (:Item {id: $id})"
 CONNECTIONS = 64
-#: The requests under way on each connection.
+#: In-flight requests per connection.
 DEPTHS = (1, 16, 64, 256)
 TIMEOUT_S = 120.0
 
 
 class _Rate(NamedTuple):
     per_s: float
-    #: The processor time of a write on the busiest node. It limits the rate if each node has a machine of its own.
+    #: The CPU time of a write on the busiest node. It limits the rate if each node has a machine of its own.
     busiest_us: float
 
 
@@ -112,19 +112,19 @@ def _rate(leaders: dict[str, Node], names: list[str], depth: int, duration_ms: i
         warmup_ms=0,
         duration_ms=duration_ms,
     )
-    # The databases of the load before become idle during this warm-up.
+    # The databases of the previous load become idle during this warm-up.
     run_load(replace(load, duration_ms=min(1_500, duration_ms)))
     pids = {node.pid for node in leaders.values() if node.pid}
     before_s = {pid: cpu_seconds(pid).total() for pid in pids}
     report = run_load(load)
     if report.errors:
-        raise RuntimeError(f"writes have failed: {report.errors}")
+        raise RuntimeError(f"writes failed: {report.errors}")
     busiest_s = max(cpu_seconds(pid).total() - used_s for pid, used_s in before_s.items())
     return _Rate(report.per_s, busiest_s * 1e6 / max(1, report.operations))
 
 
 def _failover(cluster: Cluster, leaders: dict[str, Node]) -> list[float]:
-    """Kill a node. Return for each database that it led when a write through another node was acknowledged."""
+    """Kill a node. Return the time to the next acknowledged write for each database that it led."""
     # The worst case is a node that leads `system`, too.
     victim = max(leaders.values(), key=lambda node: node.status("system").role == "leader")
     other = next(node for node in cluster if node is not victim)
@@ -152,10 +152,10 @@ def _failover(cluster: Cluster, leaders: dict[str, Node]) -> list[float]:
     default=50,
     show_default=True,
     type=click.IntRange(1, 64),
-    help="So many are written at once.",
+    help="Number of databases written concurrently.",
 )
-@click.option("--seconds", default=3.0, show_default=True, help="Of each load.")
-@click.option("--rounds", default=3, show_default=True, help="The median of so many loads counts.")
+@click.option("--seconds", default=3.0, show_default=True, help="Duration of each load.")
+@click.option("--rounds", default=3, show_default=True, help="Report the median of this many runs.")
 def main(count: int, written: int, seconds: float, rounds: int) -> None:
     """Measure many databases on three nodes: when idle, under writes, and when a node dies."""
     duration_ms = round(seconds * 1000)

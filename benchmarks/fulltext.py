@@ -1,7 +1,7 @@
-"""Measures the full-text index of an embedded database against the library tantivy, on the same texts.
+"""Compares the full-text index of an embedded database with tantivy, on the same documents.
 
 The texts consist of made-up words with English endings, whose frequencies follow Zipf's law. Both sides stem them as
-English. All times are processor times of the whole process, and include the call from Python.
+English. All times are CPU times of the whole process, and include the call from Python.
 """
 
 from __future__ import annotations
@@ -92,7 +92,7 @@ def _queries(stems: list[str], index: Any) -> Iterator[tuple[str, str, Any]]:
 def measure_fulltext(count: int) -> Iterator[str]:
     """Yield the lines of the report as they are measured."""
     stems, texts = _texts(count)
-    yield f"{count:,} synthetic texts of {WORDS_PER_TEXT} words. Processor times in ms; a search asks for the ten best."
+    yield f"{count:,} synthetic texts of {WORDS_PER_TEXT} words. CPU times in ms; a search asks for the ten best."
     yield f"{'':20}{'Samyama':>10}{'tantivy':>10}   all matches of each"
     with samyama.open() as db, db.session() as session:
         for first in range(0, count, BATCH_ROWS):

@@ -1,7 +1,7 @@
-"""Measures what the history, the archive and the change feed cost the writers of three nodes.
+"""Measures the write overhead of the history, the archive and the change feed on three nodes.
 
-The variants are measured in turns, so that a machine that becomes slower or faster changes all of them alike.
-Each measurement has a new cluster. The archiver runs on the same machine as the nodes and the load.
+The variants alternate, so that machine noise affects them equally. Each measurement has a new cluster. The archiver
+runs on the same machine as the nodes and the load.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ CONNECTIONS = 64
 
 
 def _lag_s(archive: Path) -> float | None:
-    """Return how much would be lost with all disks now, as the archive itself says."""
+    """Return the archive's reported lag: the data loss window if all disks failed now."""
     with suppress(OSError, ValueError):
         status = read_status(open_store(str(archive)))
         return (
@@ -80,7 +80,7 @@ def measure(variant: str, seconds: int) -> tuple[float, float]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=int, default=10, help="of each measurement")
+    parser.add_argument("--seconds", type=int, default=10, help="duration of each measurement")
     arguments = parser.parse_args()
     rates: dict[str, list[float]] = {variant: [] for variant in VARIANTS}
     lag_max_s = 0.0

@@ -18,7 +18,7 @@ QUERIES = {
     "scan and average": "MATCH (n:N) RETURN avg(n.x)",
     "filter": "MATCH (n:N) WHERE n.x > 500 AND n.city ENDS WITH '7' RETURN count(*)",
     "projection": "MATCH (n:N) WITH n.x * 2 + n.i AS y RETURN max(y)",
-    "grouping by a text": "MATCH (n:N) RETURN n.city, count(*)",
+    "grouping by a string": "MATCH (n:N) RETURN n.city, count(*)",
     "distinct": "MATCH (n:N) WITH DISTINCT n.x AS x RETURN count(*)",
     "the ten largest": "MATCH (n:N) RETURN n.i ORDER BY n.x DESC LIMIT 10",
     "sort": "MATCH (n:N) WITH n ORDER BY n.x SKIP 1 RETURN count(*)",
@@ -57,7 +57,7 @@ def timed(database: samyama.Database, text: str) -> tuple[float, str]:
 def main(nodes: int) -> None:
     with samyama.open(settings=Settings(limits=Limits(query_memory_bytes_max=4 << 30))) as database:
         fill(database, nodes)
-        print(f"| ns a node | {' | '.join(RUNTIMES)} |\n| --- | --- | --- | --- |")
+        print(f"| ns per node | {' | '.join(RUNTIMES)} |\n| --- | --- | --- | --- |")
         for name, query in QUERIES.items():
             runs = [timed(database, f"CYPHER runtime={runtime} {query}") for runtime in RUNTIMES]
             assert len({rows for _, rows in runs}) == 1, f"the runtimes disagree about {query}"

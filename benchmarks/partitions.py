@@ -1,7 +1,7 @@
-"""Measures what it costs to ask one graph in several partitions, and works out how that grows with machines.
+"""Measures the cost of querying a partitioned graph, and extrapolates it to more machines.
 
-One node keeps the same graph twice: whole in one database, and cut into partitions that a composite database joins.
-The same question is put to both in turns.
+One node stores the graph twice: in a single database, and partitioned under a composite database. The same query
+runs on both alternately.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ from samyama.testing.bolt import BoltConnection
 
 __all__ = ["MACHINES", "Partitions", "chart", "measure_partitions", "seconds_on"]
 
-#: A part of the question that every partition answers for itself, and what puts the answers together.
+#: The per-partition subquery, and the clause that combines its results.
 QUESTION = "MATCH (s:Sale) WHERE s.price > 20 RETURN s.product AS product, count(*) AS sales, sum(s.price) AS revenue"
 TOTAL = (
     "RETURN product, sum(sales) AS sales, sum(revenue) AS revenue ORDER BY revenue DESC LIMIT 10"
 )
-#: Needs no data, so it shows what it costs to ask.
+#: Reads no data, so it measures the fan-out overhead.
 NOTHING = "RETURN 1 AS one"
 SALES = """
 UNWIND range($first, $last) AS i
@@ -37,25 +37,25 @@ MACHINES = (1, 2, 4, 8, 16)
 
 
 class Partitions(msgspec.Struct, frozen=True, kw_only=True):
-    """What was measured, in seconds. Each is the median of several rounds."""
+    """Median times of several rounds, in seconds."""
 
     sales: int
     partitions: int
     processors: int
     #: The graph in one database.
     whole: float
-    #: The same graph in all partitions, asked through the composite database.
+    #: The same graph in all partitions, queried through the composite database.
     joined: float
-    #: One partition, asked alone.
+    #: One partition, queried alone.
     one: float
-    #: The composite database asks all partitions for nothing.
+    #: The fan-out overhead of an empty query.
     asking: float
 
 
 def measure_partitions(
     directory: Path, sales: int, partitions: int, rounds: int, told: Callable[[str], None]
 ) -> Partitions:
-    """Fill the databases on a node of their own, and measure in turns."""
+    """Fill the databases on a dedicated node, and measure them alternately."""
     with Cluster(1, directory=directory) as cluster, _connected(cluster) as connection:
         names = [f"part{number}" for number in range(partitions)]
         connection.run("CREATE COMPOSITE DATABASE parts WAIT")
@@ -79,7 +79,7 @@ def measure_partitions(
             connection.run(questions[of][1], db=questions[of][0]).rows for of in ("whole", "joined")
         )
         if whole != parts:
-            raise RuntimeError(f"the answers differ: {whole} and {parts}")
+            raise RuntimeError(f"the results differ: {whole} and {parts}")
         times: dict[str, list[float]] = {of: [] for of in questions}
         for _ in range(rounds):
             for of, (database, text) in questions.items():
@@ -110,10 +110,10 @@ def _seconds(connection: BoltConnection, database: str, text: str) -> float:
 
 
 def seconds_on(measured: Partitions, machines: int) -> float:
-    """Work out how long the question takes if the same graph has one partition for each processor of all machines.
+    """Estimate the query time with one partition per CPU on all machines.
 
-    Each processor reads its share at the speed that was measured for one partition alone. Asking costs what was
-    measured, in proportion to the number of partitions, because one node asks them all.
+    Each CPU scans its share at the measured single-partition speed. The overhead is proportional to the number of
+    partitions, because one node coordinates them all.
     """
     processors = measured.processors * machines
     reading = measured.one * measured.partitions / processors
@@ -121,7 +121,7 @@ def seconds_on(measured: Partitions, machines: int) -> float:
 
 
 def chart(measured: Partitions) -> Iterator[str]:
-    """Draw how many times faster the question is on more machines, as text."""
+    """Render the speed-up by number of machines as text."""
     yield "machines  partitions  time ms  times faster than one database on one machine"
     for machines in MACHINES:
         seconds = seconds_on(measured, machines)
@@ -133,9 +133,9 @@ def chart(measured: Partitions) -> Iterator[str]:
 @click.command()
 @click.option("--sales", default=1_000_000, show_default=True, help="Nodes of the graph.")
 @click.option("--partitions", default=4, show_default=True)
-@click.option("--rounds", default=9, show_default=True, help="The median of so many counts.")
+@click.option("--rounds", default=9, show_default=True, help="Report the median of this many runs.")
 def main(sales: int, partitions: int, rounds: int) -> None:
-    """Ask one graph in one database and cut into partitions, and draw how that grows with machines."""
+    """Compare a single database with a partitioned one, and chart the estimated scaling."""
 
     def report(text: str) -> None:
         click.echo(text, err=True)
@@ -149,12 +149,12 @@ def main(sales: int, partitions: int, rounds: int) -> None:
         "in one database": found.whole,
         f"in {found.partitions} partitions": found.joined,
         "one of the partitions alone": found.one,
-        f"asking {found.partitions} partitions for nothing": found.asking,
+        f"empty query on {found.partitions} partitions": found.asking,
     }
     for name, seconds in rows.items():
         click.echo(f"  {name:40} {seconds * 1000:8.2f} ms")
     click.echo(
-        "\nWorked out from these figures, with one partition for each processor of each machine:"
+        "\nEstimated from these figures, with one partition for each processor of each machine:"
     )
     for line in chart(found):
         click.echo(f"  {line}")

@@ -1,4 +1,4 @@
-"""Shows where the processor time of writes and linearizable reads goes on three nodes. Needs ``perf``.
+"""Shows where the CPU time of writes and linearizable reads goes on three nodes. Needs ``perf``.
 
 It prints the microseconds that one request costs all nodes and the load generator together, as a table of Markdown.
 ``docs/architecture/replication.md`` explains the figures.

@@ -1,8 +1,7 @@
-"""Measures what passwords and encryption cost: the same loads without them, with a logon, and with a logon and TLS.
+"""Measures the overhead of authentication, and of authentication with TLS.
 
-The three kinds of clusters run at the same time and are measured in turns, so that a machine that becomes slower or
-faster changes all of them alike. The load generator has a processor of its own, because clients encrypt on their own
-machines.
+The three kinds of clusters run at the same time and are measured alternately, so that machine noise affects them
+equally. The load generator has a processor of its own, because clients encrypt on their own machines.
 """
 
 from __future__ import annotations
@@ -43,9 +42,9 @@ class Cost(msgspec.Struct, frozen=True, kw_only=True):
 def measure_security(
     directory: Path, duration_ms: int, rounds: int, told: Callable[[Cost], None]
 ) -> list[Cost]:
-    """Measure reads of one node and writes of three, from 64 connections. ``told`` gets each result."""
+    """Measure single-node reads and three-node writes over 64 connections. ``on_result`` receives each result."""
     files = create_cluster(directory / "certificates", ["127.0.0.1"], 30)[0]
-    # `Cluster` asks its nodes for their status, and logs on with this password.
+    # `Cluster` logs in with this password to poll node status.
     os.environ["SAMYAMA_PASSWORD"] = PASSWORD
     costs: list[Cost] = []
     *for_nodes, for_clients = sorted(os.sched_getaffinity(0))
@@ -92,7 +91,7 @@ Preparation = list[tuple[str, dict[str, Generator]]]
 
 
 def _loads() -> Iterator[tuple[str, int, Preparation, dict[str, Any]]]:
-    """Yield the name of each load, the size of its cluster, statements that come first, and the load."""
+    """Yield each load's name, cluster size, setup statements and definition."""
     name = {"name": TextBytes(PAYLOAD_BYTES)}
     read = {"statement": POINT_READ, "parameters": {"id": Random(0, READ_NODES)}}
     yield "reads", 1, [(INDEX, {}), (NODES, dict(name))], read
@@ -114,7 +113,7 @@ def _settings(kind: str, files: Path, place: Path) -> dict[str, dict[str, Any]]:
         settings["tls"] = {
             "certificate_file": str(files / "certificate.pem"),
             "key_file": str(files / "key.pem"),
-            # The probes of `Cluster` come without TLS.
+            # The probes of `Cluster` do not use TLS.
             "clients": "optional",
             "authority_file": str(files / "authority.pem"),
             "peers": "required",
@@ -143,10 +142,10 @@ def _must_succeed(load: Load, statement: str, parameters: dict[str, Generator]) 
 
 
 @click.command()
-@click.option("--seconds", default=3.0, show_default=True, help="Of each load.")
-@click.option("--rounds", default=5, show_default=True, help="The median of so many loads counts.")
+@click.option("--seconds", default=3.0, show_default=True, help="Duration of each load.")
+@click.option("--rounds", default=5, show_default=True, help="Report the median of this many runs.")
 def main(seconds: float, rounds: int) -> None:
-    """Measure what passwords and TLS cost. Exit code 1: reads or writes lose more than they may."""
+    """Measure the overhead of authentication and TLS. Exits with 1 if it exceeds the limit."""
     floors = {"off": 0.0, "logon": 0.95, "logon and TLS": 0.85}
 
     def report(result: Cost) -> None:

@@ -1,11 +1,11 @@
-"""Measures the approximate search for vectors against the exact scan, in an embedded database.
+"""Compares approximate vector search with an exact scan, in an embedded database.
 
-The vectors are synthetic. Like embeddings of texts, they form clusters and vary in far fewer directions than they
-have numbers. Each cluster has a random centre and random directions of its own. A vector is the centre, plus a normally
-distributed step of about the same length in these directions, plus a fifth of that length as noise in all directions.
-Queries are drawn in the same way, and are not in the index.
+The vectors are synthetic. Like text embeddings, they form clusters and vary in far fewer directions than they have
+dimensions. Each cluster has a random centre and random directions of its own. A vector is the centre, plus a
+normally distributed step of about the same length in these directions, plus a fifth of that length as noise in all
+directions. Queries are drawn in the same way, and are not in the index.
 
-All times are processor times of the whole process, and include the call from Python.
+All times are CPU times of the whole process, and include the call from Python.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ def measure_vectors(shape: Shape, query_count: int) -> Iterator[str]:
     """Yield the lines of the report as they are measured."""
     yield (
         f"{shape.count:,} synthetic vectors of {shape.dimensions} numbers in {shape.clusters} clusters, each of which "
-        f"varies in {shape.directions} directions, with noise. Cosine, {query_count} queries, processor times."
+        f"varies in {shape.directions} directions, with noise. Cosine, {query_count} queries, CPU times."
     )
     drawn = shape.draw(shape.count + query_count)
     vectors, queries = drawn[: shape.count], drawn[shape.count :]
@@ -165,7 +165,7 @@ def _measure_usearch(vectors: Any, queries: Any, exact: _Answers) -> Iterator[st
     default=24,
     type=click.IntRange(1),
     show_default=True,
-    help="In which a cluster varies.",
+    help="Intrinsic dimensions of each cluster.",
 )
 @click.option("--queries", default=200, type=click.IntRange(1), show_default=True)
 def main(count: int, dimensions: int, clusters: int, directions: int, queries: int) -> None:

@@ -52,7 +52,7 @@ const page = defineConfig({
     target: "es2024",
     reportCompressedSize: false,
     rolldownOptions: { checks: { pluginTimings: false } },
-    // The grammar for completion is large. It is loaded when somebody begins to type.
+    // The grammar for completion is large. It is loaded on the first keystroke.
     chunkSizeWarningLimit: 1500,
   },
   worker: { format: "es" },

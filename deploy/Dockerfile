@@ -5,7 +5,7 @@
 # docs/operations/containers.md explains how to run it, and how to build the variant with RocksDB.
 
 ARG DEBIAN=trixie
-# The package with the library of RocksDB. Empty: the image has no RocksDB.
+# The RocksDB library package. Leave empty to build without RocksDB.
 ARG ROCKSDB=""
 
 # Builds the console and compiles the wheel.
@@ -27,7 +27,7 @@ RUN ROCKSDB_LIB_DIR=/usr/lib /tools/bin/maturin build --profile wheel --out /dis
 FROM scratch AS wheel
 COPY --from=build /dist/ /
 
-# Installs the wheel and what it depends on. pip stays behind in this stage.
+# Installs the wheel and its dependencies. pip is not copied to the final image.
 FROM debian:${DEBIAN}-slim AS install
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends python3-venv \
@@ -55,7 +55,7 @@ USER 10001:10001
 WORKDIR /data
 VOLUME /data
 EXPOSE 7687 7688 7474
-# The node reads its log before it answers, which takes a while if the graph is large.
+# The node replays its log before it responds, which takes a while if the graph is large.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=10m --retries=3 \
     CMD ["python3", "/opt/samyama/healthcheck.py"]
 ENTRYPOINT ["samyama"]

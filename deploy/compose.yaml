@@ -14,7 +14,7 @@ x-node: &node
     context: ..
     dockerfile: deploy/Dockerfile
   restart: unless-stopped
-  # The node hands leadership over and lets open transactions end before it stops.
+  # The node transfers leadership and drains open transactions before it stops.
   stop_grace_period: 60s
   read_only: true
   tmpfs: [/tmp]
@@ -26,7 +26,7 @@ x-environment: &environment
   # their own.
   SAMYAMA_LISTEN__INSECURE: "true"
   SAMYAMA_LISTEN__PEER: 0.0.0.0:7688
-  # The password of the user neo4j, and the one that the commands in these containers log on with.
+  # The password of the user neo4j, also used by commands in these containers.
   SAMYAMA_INITIAL_PASSWORD: ${SAMYAMA_PASSWORD:?choose a password for the user neo4j}
   SAMYAMA_PASSWORD: ${SAMYAMA_PASSWORD}
   # Clients run on this machine and use the published ports. Nodes use the names of the services.

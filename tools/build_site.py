@@ -3,8 +3,8 @@
 The pages are written to be read in the repository. This program copies them to ``target/site/pages``, translates
 what Zensical reads differently from GitHub, and runs Zensical with ``mkdocs.yml``. It needs no compiled engine.
 
-Links to source files lead below the address in the environment variable ``SOURCE_URL``. Without that variable, they
-become plain text. ``docs/architecture/tools.md`` gives the reasons.
+Links to source files are relative to the environment variable ``SOURCE_URL``. Without that variable, they become
+plain text. ``docs/architecture/tools.md`` gives the reasons.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ PUBLISHED = (
 )
 
 _CODE = r"(?P<ticks>`+).+?(?P=ticks)"
-#: Code is matched too, so that a pattern of Cypher such as ``[r](b)`` is not taken for a link.
+#: Code is matched too, so that a Cypher pattern such as ``[r](b)`` is not mistaken for a link.
 _CODE_OR_LINK = re.compile(
     rf"{_CODE}|\[(?P<text>[^\[\]]*)\]\((?P<path>[^):#\s]+)(?P<anchor>#[^)]*)?\)", re.DOTALL
 )

@@ -1,7 +1,7 @@
-"""Figures by which the structure of the code is judged, for ``tools/structure.py``.
+"""Code structure metrics for ``tools/structure.py``.
 
-Each function takes the files as a dictionary from path to text, so that it can judge any commit. The figures are
-estimates from the text, made the same way for every commit: they show a trend, not an exact truth.
+Each function takes a mapping from path to text, so it works on any commit. The metrics are text-based estimates,
+meant to show trends.
 """
 
 from __future__ import annotations

@@ -64,7 +64,7 @@ def main() -> int:
     parser.add_argument("targets", nargs="*", help=f"some of: {' '.join(TARGETS)}")
     options = parser.parse_args()
     if unknown := set(options.targets) - set(TARGETS):
-        parser.error(f"there is no target {min(unknown)}; there are {', '.join(TARGETS)}")
+        parser.error(f"unknown target {min(unknown)}; expected one of {', '.join(TARGETS)}")
     program, seconds = build(), max(1, round(options.minutes * 60))
     results = [fuzz(program, target, seconds) for target in options.targets or TARGETS]
     return 0 if all(results) else 1

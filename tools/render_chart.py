@@ -1,7 +1,7 @@
 """Renders the Helm chart into one file that `kubectl apply` takes, and that the tests can read without helm.
 
-``python tools/render_chart.py`` writes ``deploy/kubernetes.yaml``. It needs `helm <https://helm.sh>`_. The file names
-the content of the chart from which it was made, so a test notices when it is out of date.
+``python tools/render_chart.py`` writes ``deploy/kubernetes.yaml``. It needs `helm <https://helm.sh>`_. The file
+records the chart's checksum, so a test detects when it is out of date.
 """
 
 from __future__ import annotations

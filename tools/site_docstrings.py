@@ -1,4 +1,4 @@
-"""Prepares the docstrings for the site. ``mkdocs.yml`` hands this extension to Griffe, the parser of mkdocstrings."""
+"""Prepares the docstrings for the site. ``mkdocs.yml`` passes this extension to Griffe, the parser of mkdocstrings."""
 
 from __future__ import annotations
 

@@ -36,7 +36,7 @@ CARGO_SHOWS_BAR = {"CARGO_TERM_PROGRESS_WHEN": "always", "CARGO_TERM_PROGRESS_WI
 SOURCE_BYTES_PER_UNIT = 7_000
 #: Without optimisation our crates shrink much more than the dependencies, many of which are macros and C.
 SOURCE_BYTES_PER_UNIT_UNOPTIMISED = 25_000
-#: Fewer crates say too little about the speed of the machine. A rebuild therefore gets no estimate.
+#: Fewer crates are too small a sample of the speed of the machine. A rebuild therefore gets no estimate.
 COMPILED_CRATES_MIN = 40
 FAILURE_CHARACTERS_MAX = 400
 
@@ -94,7 +94,7 @@ def engine_weights(bytes_per_unit: int = SOURCE_BYTES_PER_UNIT) -> dict[str, flo
 
 
 def progress(output: str, left_s: float | None = None) -> str:
-    """Describes how far a command has come, from what cargo, pytest or another program has printed so far."""
+    """Describes a command's progress, based on its output so far."""
     if bar := CargoBar.at_end_of(output):
         left = f"about {max(1, round(left_s / 60))} min left, " if left_s else ""
         return f"{left}{bar.done}/{bar.total} compiled, now {', '.join(bar.active)}"
@@ -150,7 +150,7 @@ class Step:
     def report(self) -> None:
         """Prints the result of a command that has ended."""
         code = self.process.returncode
-        # What stands before a carriage return is a progress bar that a terminal would have overwritten.
+        # Text before a carriage return is a progress bar that a terminal would have overwritten.
         lines = [line.rpartition("\r")[2] for line in re.split(r"\r?\n", self._output())]
         if (code or self._shows_output) and (output := "\n".join(lines).rstrip()):
             print(output)
@@ -174,7 +174,7 @@ class Step:
 
 
 def watch(running: list[Step]) -> None:
-    """Shows the progress until all steps have ended. A step that has ended is reported and leaves the list."""
+    """Shows progress until all steps finish. Finished steps are reported and removed from the list."""
     in_terminal = sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
     logged = time.monotonic()
     while running:
@@ -195,7 +195,7 @@ def watch(running: list[Step]) -> None:
 
 
 def main(arguments: list[str]) -> int:
-    """Runs all steps to their end, also after one has failed. Returns the exit code."""
+    """Runs all steps to completion, even if one fails. Returns the exit code."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--show", action="store_true")
     parser.add_argument("--estimate", action="store_true")

@@ -91,7 +91,7 @@ def functions(files: dict[str, str]) -> Iterator[tuple[int, str]]:
 
 def main() -> None:
 
-    parser = argparse.ArgumentParser(description="Prints what the tree looks like.")
+    parser = argparse.ArgumentParser(description="Print the structure of the code.")
     parser.add_argument("--at", metavar="COMMIT", help="describe this commit, not the checkout")
     files = read_files(parser.parse_args().at)
 
@@ -113,7 +113,7 @@ def main() -> None:
     print("\nLongest files:", *(f"  {lines:>6}  {name}" for lines, name in longest[:10]), sep="\n")
     longest = sorted(functions(files), reverse=True)
     print("\nLongest functions:", *(f"  {n:>6}  {place}" for n, place in longest[:10]), sep="\n")
-    print("\nFigures about the structure (how they are made: tools/figures.py):")
+    print("\nStructure metrics (see tools/figures.py):")
     for name, value in report(files):
         print(f"  {name:<56}{value}")
 

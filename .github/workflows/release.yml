@@ -154,7 +154,7 @@ jobs:
           docker push "$image"
       - uses: pypa/gh-action-pypi-publish@release/v1
         with:
-          # The job can then be repeated if its last step has failed.
+          # The job can then be repeated if its last step failed.
           skip-existing: true
       - name: Create the release on GitHub
         env:

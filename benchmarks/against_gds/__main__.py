@@ -1,4 +1,4 @@
-"""Times each graph algorithm together with its projection, here, in GDS and in NetworKit: ``make bench NAME=gds``."""
+"""Times projection plus algorithm in Samyama, GDS and NetworKit: ``make bench NAME=gds``."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 
 _TIMEOUT_S = 3_600
-#: Both compilers of Java and its usual collector are on, and the page cache holds the whole store.
+#: Both JIT compilers and the default collector are on, and the page cache holds the whole store.
 _JAVA_OPTIONS = ("-Xms6g", "-Xmx6g", "-XX:+UseG1GC", "-DpageCacheMiB=2048")
-#: An algorithm is not run again once its runs have taken this long together. Java has compiled its code by then.
+#: Stop repeating an algorithm after this total time. The JIT is warm by then.
 _REPEAT_BELOW_S = 20
 _VECTOR_DIMENSION = 16
 _UNDIRECTED = "'N', {R: {orientation: 'UNDIRECTED'}}"
@@ -132,7 +132,7 @@ def _call(address: str, source_key: int, timed: _Timed) -> _Run:
 
 
 def _best(sides: Mapping[str, Callable[[], _Run]], runs: int) -> dict[str, _Run]:
-    """The sides take turns, so that other work on the machine slows them alike."""
+    """Alternate between the systems, so that machine noise affects them equally."""
     done: dict[str, list[_Run]] = {name: [] for name in sides}
     for _ in range(runs):
         for name, side in sides.items():
@@ -142,10 +142,10 @@ def _best(sides: Mapping[str, Callable[[], _Run]], runs: int) -> dict[str, _Run]
 
 
 @click.command()
-@click.option("--relationships", default=1_000_000, help="There are ten for each node.")
-@click.option("--runs", default=3, help="The best one counts, so that Java has compiled its code.")
+@click.option("--relationships", default=1_000_000, help="Ten per node.")
+@click.option("--runs", default=3, help="The best run counts, to exclude JIT warm-up.")
 def main(relationships: int, runs: int) -> None:
-    """Time each algorithm together with its projection, here, in GDS and in NetworKit."""
+    """Time each algorithm together with its projection, in Samyama, GDS and NetworKit."""
     nodes, ratios = relationships // 10, []
     ends = planted(nodes, relationships, 1)
     with tempfile.TemporaryDirectory(prefix="bench-gds-") as name:
@@ -178,7 +178,7 @@ def main(relationships: int, runs: int) -> None:
 
 
 def _others_s(*server_pids: int | None) -> float:
-    """Return the processor time that all other processes have used, plus a constant."""
+    """Return the CPU time that all other processes have used, plus a constant."""
     machine = psutil.cpu_times()
     own = [psutil.Process(pid).cpu_times() for pid in (None, *server_pids)]
     return machine.user + machine.nice + machine.system - sum(one.user + one.system for one in own)

@@ -1,4 +1,4 @@
-"""NetworKit as a rival in the benchmark: it gets the relationships from the database, and builds its own graph."""
+"""The NetworKit baseline: it fetches the relationships from the database and builds its own graph."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.cluster.query_api.client import QUERY, request
 
 __all__ = ["NetworKit"]
 
-#: One row with the targets of each node is less to send and to decode than one for each relationship.
+#: One adjacency row per node is cheaper to send and decode than one row per relationship.
 _ADJACENCY = "MATCH (a:N) RETURN id(a), [(a)-[:R]->(b:N) | id(b)]"
 #: GDS and Samyama stop after 20 iterations, of which the first one only sets the initial scores.
 _PAGE_RANK_STEPS = 19

@@ -1,8 +1,8 @@
 """Measures Samyama and Neo4j Community side by side: one node each, the same graph, indexes and requests.
 
-The answers to all reads are compared first. Then the servers are warmed up with all reads, and each read is measured
-in turns, over one connection. Updates follow in the same way; both servers flush them to disk. A ratio is Neo4j's
-elapsed time divided by Samyama's. The exit code is 1 if a query fails or the answers differ.
+The results of all reads are compared first. Then the servers are warmed up with all reads, and each read is measured
+alternately, over one connection. Updates follow in the same way; both servers flush them to disk. A ratio is Neo4j's
+elapsed time divided by Samyama's. The exit code is 1 if a query fails or the results differ.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.against_neo4j", description=__doc__)
     add_network_arguments(parser)
     add = parser.add_argument
-    add("--only", metavar="PATTERN", default="", help="a regular expression for names of queries")
+    add("--only", metavar="PATTERN", default="", help="a regular expression for query names")
     add("--alone", action="store_true", help="run Samyama without Neo4j")
     add("--profile", action="store_true", help="print each server's PROFILE of each query")
     add("--prepare", action="store_true", help="load the stores, and run no query")
@@ -49,7 +49,7 @@ def _run(arguments: argparse.Namespace, servers: list[Server]) -> Iterator[Figur
     sizes = Sizes.of(arguments.size)
     queries = [query for query in read_queries() if re.search(arguments.only, query.name)]
     if not arguments.alone:
-        # The code that every request passes needs thousands of calls before Java has compiled it.
+        # The JIT needs thousands of calls to compile the common request path.
         shortest = Trial(read_queries()[0], sizes, servers)
         shortest.compare()
         shortest.warm_up(arguments.warm_up_s * 15)
@@ -67,7 +67,7 @@ def _run(arguments: argparse.Namespace, servers: list[Server]) -> Iterator[Figur
         trials = [Trial(query, sizes, servers) for query in group]
         for trial in trials:
             trial.compare()
-        # Java compiles code again when another query uses it in a new way. So all run before any is measured.
+        # The JIT recompiles code that a new query uses differently, so run all queries before measuring any.
         for trial in trials:
             if not trial.figures.problem and not arguments.alone:
                 trial.warm_up(arguments.warm_up_s * 2 / 3)
@@ -104,7 +104,7 @@ def _summary(results: list[Figures]) -> dict[str, Any]:
     good = [figures for figures in results if not figures.problem]
     summary: dict[str, Any] = {"queries": len(results), "problems": len(results) - len(good)}
     summary["compared_without_rows"] = [one.name for one in good if not one.rows_compared]
-    # The cliffs are in no mean, because they were chosen for their extreme ratios.
+    # The cliffs are excluded from the means, because they were chosen for their extreme ratios.
     if cliffs := [
         (round(one.ratio, 2), one.name)
         for one in good
@@ -141,7 +141,7 @@ def main() -> int:
     results = []
     with ExitStack() as stack:
         servers = [stack.enter_context(stores.serve(name)) for name in names]
-        print("Comparing the answers and warming up", file=sys.stderr)
+        print("Comparing the results and warming up", file=sys.stderr)
         print(*lines, sep="\n", flush=True)
         for figures in _run(arguments, servers):
             results.append(figures)

@@ -1,4 +1,4 @@
-"""A Bolt client that costs a few microseconds for each request, so that a measured time is the server's."""
+"""A Bolt client with a few microseconds of overhead per request, so that timings reflect the server."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def encode(text: str, parameters: dict[str, Any]) -> bytes:
 
 class TimingConnection(BoltConnection):
     def seconds(self, request: bytes) -> float:
-        """Send an encoded request, and return the time until the last byte of its answer. Rows are not decoded.
+        """Send an encoded request, and return the time until the last byte of its response. Rows are not decoded.
 
         Raises: BoltFailure, ConnectionError.
         """
@@ -30,7 +30,7 @@ class TimingConnection(BoltConnection):
             piece = self._socket.recv(65536)
             arrived = time.perf_counter()
             if not piece:
-                raise ConnectionError(f"{self.address} has closed the connection")
+                raise ConnectionError(f"{self.address} closed the connection")
             data += piece
             while at + 2 <= len(data):
                 size = data[at] << 8 | data[at + 1]

@@ -1,4 +1,4 @@
-"""Imports the social network into a running cluster of three nodes, and shows time, memory and the copies.
+"""Imports the social network into a running cluster of three nodes, and shows time, memory and the replicas.
 
 For comparison, it then creates relationships with UNWIND through the log of one node.
 """
@@ -31,7 +31,7 @@ def _show(node: Node) -> None:
     print(
         f"node {node.id}: {copy.role}, {copy.nodes:,} nodes, {copy.relationships:,} relationships,"
         f" fingerprint {copy.fingerprint[:12]}, {now_mib:,} MiB (peak {peak_mib:,}),"
-        f" {sum(psutil.Process(node.pid).cpu_times()[:2]):.1f} s of processor"
+        f" {sum(psutil.Process(node.pid).cpu_times()[:2]):.1f} s of CPU"
     )
 
 
@@ -69,13 +69,13 @@ def main() -> None:
             "--json",
         ]
         done = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
-        # The command is the only child that has ended.
+        # The command is the only child that has exited.
         peak_mib = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss >> 10
         csv_mib = sum(file.stat().st_size for file in csv.iterdir()) >> 20
         per_s = (done["nodes"] + done["relationships"]) / done["build_s"]
         print(
             f"{csv_mib:,} MiB of CSV became a snapshot of {done['size_bytes'] >> 20:,} MiB in {done['build_s']:.1f} s"
-            f" ({done['build_processor_s']:.1f} s of processor, peak {peak_mib:,} MiB): {per_s:,.0f} rows/s\n"
+            f" ({done['build_processor_s']:.1f} s of CPU, peak {peak_mib:,} MiB): {per_s:,.0f} rows/s\n"
             f"all three members had it after {done['total_s']:.1f} s"
         )
         for node in cluster:

@@ -1,4 +1,4 @@
-"""Compares the answers to one query, warms the servers up with it, and measures it."""
+"""Validates, warms up and measures one query."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ SLOW_S = 2.0
 
 @dataclass
 class Figures:
-    """The result of one query. Times are for one request, by the name of the server."""
+    """The result of one query. Times are per request, by server name."""
 
     name: str
     rows_compared: int = 0
     requests: int = 0
     elapsed_ms: dict[str, float] = field(default_factory=dict)
     processor_ms: dict[str, float] = field(default_factory=dict)
-    #: The share of Neo4j's processor time that Java's compilers took. It is not counted in ``processor_ms``.
+    #: The share of Neo4j's CPU time that Java's compilers took. It is not counted in ``processor_ms``.
     compiling: float = 0.0
     #: Neo4j's elapsed time divided by Samyama's.
     ratio: float | None = None
@@ -47,11 +47,11 @@ class Trial:
         self.query, self.sizes, self.servers = query, sizes, servers
         self.figures = Figures(query.name)
         self._parameters = query.parameters(sizes)
-        #: How long a request has taken of late, by the name of the server.
+        #: Recent request latency, by server name.
         self._recent_s: dict[str, float] = {}
 
     def compare(self) -> None:
-        """Note a problem if a server fails, or if the answers differ."""
+        """Record a problem if a server fails, or if the results differ."""
         for parameters in islice(self._parameters, COMPARISONS if "$" in self.query.text else 1):
             answers = []
             for server in self.servers:
@@ -70,13 +70,13 @@ class Trial:
             self.figures.rows_compared += len(answers[0])
             if not same(answers[0], answers[-1]):
                 shown = " against ".join(f"{answer!r:.300}" for answer in answers)
-                self.figures.problem = f"the answers differ for {parameters}: {shown}"
+                self.figures.problem = f"the results differ for {parameters}: {shown}"
                 return
             if self.figures.rows_compared and max(self._recent_s.values()) > 0.2:
                 return
 
     def warm_up(self, seconds: float) -> None:
-        """Repeat the query. Samyama compiles nothing while it runs, so a tenth of the time is enough for its reads."""
+        """Repeat the query. Samyama has no JIT, so a tenth of the time is enough for its reads."""
         if self.query.writes:
             deadline = time.monotonic() + seconds
             while time.monotonic() < deadline:
@@ -99,7 +99,7 @@ class Trial:
             self._recent_s[server.name] = statistics.mean(times[len(times) // 2 :])
 
     def measure(self, seconds: float, count: int | None) -> None:
-        """Send the same requests to the servers in turns. The result is the mean of each request's median time.
+        """Alternate the same requests between the servers. The result is the mean of the per-request medians.
 
         A round has ``count`` requests, or as many as let the slower server finish all rounds in ``seconds``.
         """
@@ -132,7 +132,7 @@ class Trial:
 
 
 def working_s(server: Server) -> float:
-    """Return the processor time of a server, without that of Java's compilers."""
+    """Return a server's CPU time, excluding JIT compilation."""
     return _processor_s(server.pid) - _compilers_s(server)
 
 
@@ -143,13 +143,13 @@ def _compilers_s(server: Server) -> float:
 
 
 def _processor_s(pid: int) -> float:
-    """Return the processor time of a process, including threads that have ended."""
+    """Return the CPU time of a process, including threads that have ended."""
     # This is the clock that clock_getcpuclockid returns on Linux. Python does not offer that function.
     return time.clock_gettime(~pid << 3 | 2)
 
 
 def same(one: Any, other: Any) -> bool:
-    """Compare two answers. Floats may differ in their last digits, because sums depend on the order of the rows."""
+    """Compare two results. Floats may differ in their last digits, because sums depend on row order."""
     if type(one) is not type(other):
         return False
     if isinstance(one, list):

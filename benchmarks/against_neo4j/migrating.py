@@ -1,7 +1,6 @@
 """Migrates a graph with values of all types from a real Neo4j into a node, and shows the time and the comparison.
 
-Two more times give the scale: ``samyama import`` of the files from which Neo4j's store was made, and how long the
-rows of the source take to arrive if nothing is done with them.
+Two baselines are reported: ``samyama import`` of the same data, and reading the source rows without processing them.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
 from samyama.testing import Cluster
 
 RELATIONSHIPS_PER_NODE = 10
-#: The cells of a column are drawn from this many different ones.
+#: The number of distinct values per column.
 DISTINCT_CELLS = 10_000
 ZONES = ("Europe/Berlin", "America/New_York", "Asia/Kolkata", "Australia/Lord_Howe")
 SCHEMA = (
@@ -38,7 +37,7 @@ SCHEMA = (
 
 
 def _cells(draw: random.Random) -> dict[str, Callable[[], str]]:
-    """Return a function that draws a cell, for each type of a column."""
+    """Return a value generator for each column type."""
     below = draw.randrange
 
     def date() -> str:
@@ -143,7 +142,7 @@ def _migrate(neo4j: Neo4j, directory: Path) -> float:
         done = _samyama(
             "migrate", f"neo4j://{neo4j.address}", "--to", node.neo4j_uri, "--database", "items"
         )
-        # The command is the only child that has ended, unless this run has made the store.
+        # The command is the only child that has exited, unless this run built the store.
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         command_s = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
         hashes = sum(int(one["hashes"], 16) for one in done["sums"].values()) % (1 << 128)

@@ -21,7 +21,7 @@ from numpy.typing import NDArray
 
 Numbers = NDArray[np.int64]
 
-#: Raise this when the network changes, so that cached stores are made again.
+#: Increment this when the network changes, so that cached stores are rebuilt.
 VERSION = 1
 RELATIONSHIPS_MIN = 20_000
 DAY_MS = 86_400_000

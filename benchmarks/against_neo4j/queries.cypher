@@ -1,7 +1,7 @@
-// The queries of `make bench NAME=neo4j`. Each has its name in the line above it and ends with a semicolon.
-// queries.py draws the parameters by their names. $day is the length of a day. Every ORDER BY is a total order, so
-// that the answers can be compared. The groups short, complex, bi and lsqb ask the questions that LDBC has published
-// (SNB Interactive, SNB Business Intelligence, Labelled Subgraph Query Benchmark) under their numbers, in our words.
+// The queries of `make bench NAME=neo4j`. Each has its name in the line above it and ends with a semicolon. queries.py
+// draws the parameters by their names. $day is the length of a day. Every ORDER BY is a total order, so that the
+// results can be compared. The groups short, complex, bi and lsqb implement the queries that LDBC has published (SNB
+// Interactive, SNB Business Intelligence, Labelled Subgraph Query Benchmark) under their numbers.
 
 // point.property
 MATCH (p:Person {id: $person}) RETURN p.firstName;

@@ -48,7 +48,7 @@ class Query:
         return "ORDER BY" in self.text.rpartition("RETURN")[2]
 
     def parameters(self, sizes: Sizes) -> Iterator[dict[str, Any]]:
-        """Yield values without end, the same in every run. A parameter's name, without digits, says what it is."""
+        """Yield an endless, deterministic stream of values. A parameter's name, without digits, selects its kind."""
         kinds = _kinds(Random(self.name), sizes)
         names = sorted(set(re.findall(r"\$(\w+)", self.text)))
         while True:

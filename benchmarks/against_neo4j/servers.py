@@ -1,4 +1,4 @@
-"""Loads the network into both databases, keeps the loaded stores, and starts servers on copies of them."""
+"""Loads the network into both databases, caches the loaded stores, and starts servers on copies of them."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ from benchmarks.against_neo4j.client import TimingConnection
 from benchmarks.against_neo4j.queries import SCHEMA
 from samyama.testing import Cluster
 
-#: Neo4j runs with both compilers of Java and the collector that it is shipped with. Its page cache holds the whole
-#: store of 10 M relationships.
+#: Neo4j runs with both JIT compilers and its default collector. Its page cache holds the whole store of 10 M
+#: relationships.
 JAVA_OPTIONS = (
     "-Xms4g",
     "-Xmx4g",
@@ -45,7 +45,7 @@ def add_network_arguments(parser: argparse.ArgumentParser) -> None:
     def size(text: str) -> int:
         number = int(text.upper().replace("M", "000K").replace("K", "000"))
         if number < network.RELATIONSHIPS_MIN:
-            raise argparse.ArgumentTypeError(f"the least is {network.RELATIONSHIPS_MIN}")
+            raise argparse.ArgumentTypeError(f"at least {network.RELATIONSHIPS_MIN}")
         return number
 
     parser.add_argument("--size", type=size, default="1M", help="relationships: 50K, 1M, 10M")
@@ -61,7 +61,7 @@ class Server:
 
 
 class Stores:
-    """The files of one network. Each part is made when it is first needed."""
+    """The files of one network, each built on first use."""
 
     def __init__(self, cache: Path, relationships: int, seed: int) -> None:
         self.relationships, self.seed = relationships, seed

@@ -1,4 +1,4 @@
-"""Probes the disk beside a job. A stall of the disk delays every commit, whatever the database does."""
+"""Probes the disk during a job. A disk stall delays every commit, regardless of the database."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Maintenance jobs, the graph on which they run in this order, and the traffic beside them."""
+"""Maintenance jobs in execution order, their graph, and the concurrent traffic."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def _snapshot(cluster: Cluster) -> None:
 
 
 def _backup(cluster: Cluster) -> None:
-    # It is deleted with the cluster, because deleting it is no part of the job.
+    # It is deleted with the cluster, because deleting it is not part of the job.
     directory = tempfile.mkdtemp(dir=cluster.directory)
     command = ["-m", "samyama", "backup", cluster.uri, "--to", f"{directory}/backup"]
     subprocess.run([sys.executable, *command], check=True, stdout=subprocess.DEVNULL)

@@ -1,4 +1,4 @@
-"""The transactions of applications."""
+"""Typical application transactions."""
 
 from __future__ import annotations
 

@@ -16,28 +16,28 @@ from samyama._cli.terminal import Console
 
 @click.command()
 @click.option(
-    "--seconds", default=5.0, show_default=True, help="Of each load, after a second of warming up."
+    "--seconds", default=5.0, show_default=True, help="Duration of each load, after a one-second warm-up."
 )
 @click.option(
     "--directory",
     type=click.Path(file_okay=False, exists=True, path_type=Path),
-    help="On the disk that is to be measured; a temporary directory if it is left out.",
+    help="A directory on the disk to measure (default: a temporary one).",
 )
 @click.option(
     "--json",
     "json_file",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="Write everything there, too.",
+    help="Also write the results to this file.",
 )
 @click.option(
     "--store-report",
     type=click.Path(dir_okay=False, exists=True, path_type=Path),
-    help="Judge this output of the graph store's own benchmark, too; `make bench NAME=release` makes it.",
+    help="Also evaluate this graph store report from `make bench NAME=release`.",
 )
 def main(
     seconds: float, directory: Path | None, json_file: Path | None, store_report: Path | None
 ) -> None:
-    """Start real processes and measure the figures of a release. Exit code 1: a figure missed its floor."""
+    """Run the release benchmarks on real processes. Exits with 1 if a result misses its floor."""
 
     def report(result: Measured) -> None:
         click.echo(f"{result.name}: {result.value:.6g}", err=True)

@@ -1,4 +1,4 @@
-"""Measures how long the disk takes to make 4 KiB durable: the least time that any durable write can take."""
+"""Measures the time to sync 4 KiB, which is the lower bound for a durable write."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class SyncFloor(msgspec.Struct, frozen=True):
 
 
 def sync_floor(directory: Path, duration_s: float = 1.0) -> SyncFloor:
-    """Measure the disk on which ``directory`` lies."""
+    """Measure the disk that holds ``directory``."""
     block = os.urandom(BLOCK_BYTES)
     took_us: list[float] = []
     path = directory / "sync-floor"

@@ -1,7 +1,7 @@
-"""The figures of a release: the ratio that each has to reach, and the ratio that it aims for.
+"""The required and target ratios of the release benchmarks.
 
-The same program is several times as fast on one machine as on another. So the time of an operation
-is divided by the time of a yardstick (``yardsticks.py``) from the same run. Less is always better.
+Absolute times vary between machines, so each is divided by a baseline (``yardsticks.py``) from the same run. Lower
+is better.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ __all__ = ["FIGURES", "Figure"]
 
 
 class Figure(msgspec.Struct, frozen=True):
-    """One figure. Its ratio must be at most ``floor``, and ``goal`` is aimed for."""
+    """A benchmark. Its ratio must not exceed ``floor``; ``goal`` is the target."""
 
     name: str
     title: str
@@ -25,7 +25,7 @@ class Figure(msgspec.Struct, frozen=True):
     goal: float
 
     def ratio(self, value: float, yardsticks_us: Mapping[str, float]) -> float:
-        """Return how many times as long as its yardstick one operation takes. A size is returned as it is."""
+        """Return the time of one operation relative to its yardstick. A size is returned unchanged."""
         if not self.yardstick:
             return value
         if self.unit == "/s":

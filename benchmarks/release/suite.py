@@ -1,4 +1,4 @@
-"""Measures the figures that a release has to reach, on processes that it starts and stops."""
+"""Runs the release benchmarks on dedicated processes."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ READ_NODES = 100_000
 INDEX = "CREATE INDEX FOR (n:U) ON (n.id)"
 NODES = f"UNWIND range(0, {READ_NODES - 1}) AS id CREATE (:U {{id: id, name: $name, age: id % 90}})"
 PAYLOAD_BYTES = 64
-#: Each round replaces ``other`` by a new name, so that no cached plan fits.
+#: Each round replaces ``other`` by a new name, so that no cached plan matches.
 FIVE_CLAUSES = (
     "EXPLAIN MATCH (n:U {id: 1})-[:KNOWS]->(other:U) WHERE other.age > 30 WITH n, count(other) AS friends "
     "OPTIONAL MATCH (n)-[:LIKES]->(thing) RETURN n.name, friends, collect(thing) ORDER BY friends LIMIT 10"
@@ -71,7 +71,7 @@ class Suite(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def machine() -> dict[str, str]:
-    """Return what the figures depend on besides the program."""
+    """Describe the machine."""
     return {
         "version": samyama.__version__,
         "date": time.strftime("%Y-%m-%d %H:%M:%S"),
@@ -86,7 +86,7 @@ def machine() -> dict[str, str]:
 def measure(
     directory: Path, duration_ms: int, told: Callable[[Measured], None], store_report: str | None
 ) -> Suite:
-    """Measure all figures, with data in ``directory``. ``told`` is called with each figure when it is known.
+    """Run all benchmarks, with data in ``directory``. ``on_result`` receives each result.
 
     The figures of the graph store alone are taken from ``store_report``, and are left out without it.
     """

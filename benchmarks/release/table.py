@@ -24,7 +24,7 @@ def _milliseconds(us: float) -> str:
 def print_suite(console: Console, suite: Suite) -> None:
     """Print all figures with their floors and goals."""
     table = Table(
-        title="Figures of a release",
+        title="Release benchmarks",
         caption="A ratio is the time of one operation divided by that of its yardstick. It must not exceed the floor.",
     )
     for column in (

@@ -1,4 +1,4 @@
-"""Measures simple operations that contain no code of Samyama. They say how fast this machine is at this moment.
+"""Measures baseline operations without Samyama code, to calibrate for the machine's current speed.
 
 The flush of the disk is in ``disk.py``, and the plain array of neighbours in ``crates/graph/examples/load.rs``.
 """
@@ -16,7 +16,7 @@ __all__ = ["YARDSTICKS", "echo_us", "median_us", "sqlite_read_us"]
 
 YARDSTICKS = {
     "flush": "4 KiB made durable on this disk",
-    "echo": "128 bytes there and back over loopback",
+    "echo": "128-byte loopback round trip",
     "sqlite": "SQLite's point read from Python",
     "array": "3-hop count in a plain array of neighbours in Rust",
 }
@@ -35,7 +35,7 @@ def median_us(operation: Callable[[int], object], rounds: int = ROUNDS) -> float
 
 
 def echo_us(rounds: int = ROUNDS) -> float:
-    """Return the time of a message and its echo on a TCP connection.
+    """Return the TCP round-trip time.
 
     One thread serves both ends, so that the time does not depend on where the scheduler puts two.
     """

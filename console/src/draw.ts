@@ -47,7 +47,7 @@ export interface RawPlan {
 export function drawPlan(element: HTMLElement, plan: RawPlan): () => void {
   const box = document.createElement("div");
   element.append(box);
-  // In a tree of its own, the styles of the page and of the plan do not disturb each other.
+  // A shadow DOM isolates the plan's styles from the page.
   const root = box.attachShadow({ mode: "open" });
   const style = document.createElement("style");
   style.textContent = baseStyle + planStyle;

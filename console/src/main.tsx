@@ -1,4 +1,4 @@
-/** Starts the console: asks the node for its settings, signs in where no logon is needed, and shows the chosen page. */
+/** Entry point: fetches the node's settings, connects if no login is needed, and shows the selected page. */
 import { signal } from "@preact/signals";
 import { type ComponentType, render } from "preact";
 import { lazy, Suspense } from "preact/compat";
@@ -51,14 +51,14 @@ function App() {
 
 async function start(): Promise<void> {
   problem.value = "";
-  // The page is loaded while the node is asked, and while the user signs in.
+  // Preload the page during the settings request and the login.
   void LOADERS[place.value.page]();
   try {
     const read = await readSettings();
     if (!read.logon) await signIn(read);
     settings.value = read;
   } catch (error) {
-    problem.value = `The node does not answer. ${asProblem(error).message}`;
+    problem.value = `The node is unreachable. ${asProblem(error).message}`;
   }
 }
 

@@ -1,4 +1,4 @@
-/** Asks for user and password, and for a new password if the server wants one. */
+/** The login form, including a required password change. */
 import { useSignal } from "@preact/signals";
 import type { TargetedSubmitEvent } from "preact";
 import { type Login, openDriver, signIn } from "./server/connection.ts";
@@ -54,7 +54,7 @@ export function SignIn({ settings }: { settings: NodeSettings }) {
         <h1>{expired.value ? "Choose a new password" : "Sign in"}</h1>
         {expired.value ? (
           <>
-            <p class="quiet">The password of {expired.value.user} was only for the first time.</p>
+            <p class="quiet">The password of {expired.value.user} must be changed.</p>
             <label key="next">
               New password
               <input name="next" type="password" autocomplete="new-password" required minLength={8} autofocus />
@@ -78,7 +78,7 @@ export function SignIn({ settings }: { settings: NodeSettings }) {
           </p>
         )}
         <button class="main" disabled={isBusy.value}>
-          {isBusy.value ? "Signing in…" : expired.value ? "Change and go on" : "Sign in"}
+          {isBusy.value ? "Signing in…" : expired.value ? "Change password" : "Sign in"}
         </button>
         <p class="quiet">
           Samyama {settings.version}, node {settings.node}

@@ -1,4 +1,4 @@
-/** The bar above every page: where you are, which database you use, and who leads it. */
+/** The top bar: navigation, the selected database and its leader. */
 import { connection, database, signOut } from "./server/connection.ts";
 import { databases, leadership, readDatabases } from "./server/databases.ts";
 import { type Page, place } from "./ui/place.ts";

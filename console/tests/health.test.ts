@@ -58,12 +58,12 @@ function database(change: Partial<DatabaseOnNode> = {}): DatabaseOnNode {
 const levels = (members: Member[], databases = [database()]) =>
   examine({ members, databases }, NOW).map((finding) => finding.level);
 
-test("a cluster in which all nodes answer is healthy", () => {
+test("a cluster in which all nodes are up is healthy", () => {
   assert.deepEqual(levels([member(1), member(2), member(3)]), []);
 });
 
-test("one silent node of three is a warning, two are bad", () => {
-  const silent = { silence: "no answer" };
+test("one unreachable node of three is a warning, two are bad", () => {
+  const silent = { connectionError: "no answer" };
   assert.deepEqual(levels([member(1), member(2), member(3, silent)]), ["warning"]);
   assert.deepEqual(levels([member(1), member(2, silent), member(3, silent)]), ["bad"]);
 });
@@ -73,12 +73,12 @@ test("a database without a leader is bad, one that is stopped is not", () => {
   assert.deepEqual(levels([member(1)], [database({ writer: false, requestedStatus: "offline" })]), []);
 });
 
-test("memory and disk are warned of before they are full", () => {
+test("memory and disk raise warnings before they are full", () => {
   assert.deepEqual(levels([member(1, { node: { ...node, memoryUsed: 80n } })]), ["warning"]);
   assert.deepEqual(levels([member(1, { node: { ...node, diskFree: 5n } })]), ["warning"]);
 });
 
-test("an archive is behind only if no member has newer word of it", () => {
+test("an archive is behind only if no member has a newer report", () => {
   const heard = (lagMillis: bigint) => ({ archive: [{ database: "neo4j", archivedTxId: 7n, lagMillis }] });
   assert.deepEqual(levels([member(1, heard(90_000n)), member(2)]), ["warning"]);
   assert.deepEqual(levels([member(1, heard(90_000n)), member(2, heard(0n))]), []);

@@ -6,7 +6,7 @@ import { Scene } from "../src/graph/scene.ts";
 const node = (id: string) => ({ id, labels: ["N"], properties: {} });
 const line = (id: string, start: string, end: string) => ({ id, type: "T", start, end, properties: {} });
 
-test("lines between the same nodes do not lie on each other, whichever way they go", () => {
+test("parallel edges do not overlap, regardless of direction", () => {
   const scene = new Scene();
   scene.add({
     nodes: [node("a"), node("b")],
@@ -24,7 +24,7 @@ test("lines between the same nodes do not lie on each other, whichever way they 
   assert.deepEqual(distances, [34, 34, 68]);
 });
 
-test("nothing is added twice, and what is hidden takes its lines along", () => {
+test("nothing is added twice, and hiding a node hides its edges", () => {
   const scene = new Scene();
   const data = { nodes: [node("a"), node("b")], relationships: [line("1", "a", "b"), line("2", "a", "elsewhere")] };
   assert.equal(scene.add(data), true);

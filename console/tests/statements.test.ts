@@ -16,11 +16,11 @@ test("semicolons end statements, but not inside of strings, names and comments",
   ]);
 });
 
-test("what is empty or only a comment is no statement", () => {
+test("empty and comment-only statements are skipped", () => {
   assert.deepEqual(texts(" ;; // nothing\n; /* nothing */"), []);
 });
 
-test("a statement knows where it stands", () => {
+test("a statement has its offset", () => {
   const text = "RETURN 1;\n  RETURN 2";
   assert.deepEqual(splitStatements(text)[1], { text: "RETURN 2", from: 12, to: 20 });
   assert.equal(statementAt(text, 4)?.text, "RETURN 1");

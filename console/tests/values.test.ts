@@ -9,7 +9,7 @@ const charles = new neo4j.types.Node(2n, [], {}, "4:a:2");
 const knows = new neo4j.types.Relationship(3n, 1n, 2n, "KNOWS", {}, "5:a:3", "4:a:1", "4:a:2");
 const path = new neo4j.types.Path(charles, ada, [new neo4j.types.PathSegment(charles, knows, ada)]);
 
-test("values are written as Cypher has them", () => {
+test("values are formatted as Cypher", () => {
   assert.equal(asText(ada), '(:Person {name: "Ada", `born in`: 1815})');
   assert.equal(asText(path), '()<-[:KNOWS]-(:Person {name: "Ada", `born in`: 1815})');
   assert.equal(asText([1n, 2, 0.5, null, true, { a: "b" }]), '[1, 2.0, 0.5, null, true, {a: "b"}]');
@@ -19,7 +19,7 @@ test("JSON keeps every digit of large integers", () => {
   assert.deepEqual(JSON.parse(rowsAsJson(["a", "b"], [[9007199254740993n, 1n]])), [{ a: "9007199254740993", b: 1 }]);
 });
 
-test("CSV quotes what would be misread", () => {
+test("CSV quotes special characters", () => {
   assert.equal(
     rowsAsCsv(
       ["a", "b"],

@@ -1,11 +1,11 @@
-"""Builds a Debian package from the wheel that ``make wheel`` has made.
+"""Builds a Debian package from the wheel that ``make wheel`` built.
 
     make wheel
     /usr/bin/python3 deploy/debian/build.py dist/samyama_db-*.whl
 
-The package contains the wheel and the Python packages that it needs, so that installing it takes nothing from the
-network. One of these packages is compiled for one version of Python. Run this script with the Python of the Debian or
-Ubuntu release on which the package will be installed. ``docs/operations/installation.md`` describes the package for users.
+The package contains the wheel and the Python packages that it needs, so that installing it needs no network. One of
+these packages is compiled for one version of Python. Run this script with the Python of the Debian or Ubuntu release
+on which the package will be installed. ``docs/operations/installation.md`` describes the package for users.
 
 From the wheel of ``make wheel-rocksdb`` it builds the variant ``samyama-rocksdb``, which depends on Debian's RocksDB.
 """
@@ -22,7 +22,7 @@ from pathlib import Path
 __all__ = ["build"]
 
 SYSTEMD = Path(__file__).resolve().parents[1] / "systemd"
-#: A virtual environment, so that the program finds its packages and nothing else does.
+#: A virtual environment isolates the program's packages.
 PROGRAM = "usr/lib/samyama"
 
 CONTROL = """\
@@ -38,7 +38,7 @@ Description: graph database that stays up, answers correctly and speaks to every
  One node of Samyama: the server, its systemd unit, and the command samyama.
 """
 
-#: Continues the line ``Depends``. The variant takes the place of the usual package.
+#: Extends the ``Depends`` line. The variant replaces the standard package.
 WITH_ROCKSDB = """\
 , {library}
 Provides: samyama
@@ -50,7 +50,7 @@ AFTER_INSTALLATION = """\
 set -e
 if [ "$1" = configure ]; then
     systemd-sysusers samyama.conf
-    # A running node goes on with the old version. Nodes of a cluster are to be restarted one after the other.
+    # A running node keeps the old version. Restart the nodes of a cluster one at a time.
     if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 fi
 """

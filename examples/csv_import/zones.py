@@ -18,7 +18,7 @@ ZONES = """
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("directory", type=Path, help="the directory that `samyama import` has made")
+    parser.add_argument("directory", type=Path, help="the directory that `samyama import` created")
     parser.add_argument("country", help="a name from countries.csv")
     arguments = parser.parse_args()
     if not arguments.directory.is_dir():

@@ -82,12 +82,12 @@ def create_app() -> Flask:
     @app.errorhandler(DriverError)
     @app.errorhandler(Neo4jError)
     def database_error(error: DriverError | Neo4jError) -> ResponseReturnValue:
-        app.logger.error("A database request has failed.", exc_info=error)
+        app.logger.error("A database request failed.", exc_info=error)
         is_unknown = isinstance(error, IncompleteCommit) or (
             isinstance(error, Neo4jError) and error.code == OUTCOME_UNKNOWN
         )
         if is_unknown or error.is_retryable():
             return {"error": "The database is unavailable. Try again."}, 503, {"Retry-After": "1"}
-        return {"error": "The database has refused the request."}, 500
+        return {"error": "The database rejected the request."}, 500
 
     return app

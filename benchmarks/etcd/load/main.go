@@ -1,5 +1,5 @@
-// A load generator for etcd. It does what `samyama bench run` does: each connection keeps a number of
-// requests under way, and sends the next one when an answer has arrived. It prints its result as JSON.
+// A load generator for etcd. It does what `samyama bench run` does: each connection keeps a number of requests in
+// flight, and sends the next one when a response arrives. It prints its result as JSON.
 package main
 
 import (
@@ -18,7 +18,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// What one request did: when it was sent, and how long its answer took.
+// The start time and latency of a request.
 type sample struct {
 	sentAfter time.Duration
 	took      time.Duration
@@ -59,7 +59,7 @@ func (l *load) request(client *clientv3.Client) error {
 	return err
 }
 
-// Sends requests one after the other until the time is over.
+// Sends requests sequentially until the deadline.
 func (l *load) worker(client *clientv3.Client, start time.Time) []sample {
 	var samples []sample
 	for {
@@ -102,7 +102,7 @@ func (l *load) run(endpoints []string) (report, error) {
 	return l.summary(slices.Concat(results...)), nil
 }
 
-// Summarises the requests that were answered between the end of the warm-up and the end of the load.
+// Summarises the requests that completed between the end of the warm-up and the end of the load.
 func (l *load) summary(samples []sample) report {
 	var took []time.Duration
 	for _, one := range samples {

@@ -1,12 +1,12 @@
-/** Shows one answer: as a graph, a table, a plan or JSON. */
+/** Shows a result as a graph, a table, a plan or JSON. */
 import { useSignal } from "@preact/signals";
 import { lazy, Suspense } from "preact/compat";
 import { useMemo } from "preact/hooks";
 import { collectGraph } from "../graph/collect.ts";
-import type { Answer } from "../query/answers.ts";
+import type { StatementResult } from "../query/answers.ts";
 import { isUnreachable } from "../server/errors.ts";
 import { download } from "../ui/download.ts";
-import { kept } from "../ui/kept.ts";
+import { persisted } from "../ui/kept.ts";
 import "./answer.css";
 import "./plan.css";
 import { Message } from "./message.tsx";
@@ -19,11 +19,11 @@ import { rowsAsCsv, rowsAsJson } from "./values.ts";
 type View = "Graph" | "Table" | "Plan" | "JSON";
 
 const GraphView = lazy(() => import("../graph/view.tsx"));
-/** The view of rows that the user chose last. Answers that do not have it are shown in their first view. */
-const preferred = kept<View>("view", "Graph");
+/** The last selected view. Results that do not support it use their first view. */
+const preferred = persisted<View>("view", "Graph");
 const JSON_ROWS_MAX = 1000;
 
-function Json({ answer }: { answer: Answer }) {
+function Json({ answer }: { answer: StatementResult }) {
   const text = useMemo(() => rowsAsJson(answer.columns, answer.rows.slice(0, JSON_ROWS_MAX)), [answer]);
   return (
     <div class="scroll">
@@ -35,7 +35,7 @@ function Json({ answer }: { answer: Answer }) {
   );
 }
 
-export function AnswerView({ answer }: { answer: Answer }) {
+export function ResultView({ answer }: { answer: StatementResult }) {
   const chosen = useSignal<View | undefined>(undefined);
   const graph = useMemo(() => collectGraph(answer.rows), [answer]);
   if (answer.state === "running")
@@ -53,7 +53,7 @@ export function AnswerView({ answer }: { answer: Answer }) {
         <p class="quiet">{answer.problem.code}</p>
         {isUnreachable(answer.problem) && (
           <p>
-            This node does not answer. <a href="#cluster">The page Cluster</a> shows which others do. Each of them has a
+            This node is unreachable. <a href="#cluster">The Cluster page</a> shows which are up. Each of them has a
             console, too.
           </p>
         )}

@@ -1,4 +1,4 @@
-/** The message of an error. The server points at a place with ^ in a line of its own, which is wrong once lines wrap. */
+/** An error message. The server marks the position with ^ on a separate line, which wrapping would misalign. */
 export function Message({ text }: { text: string }) {
   const [, head, line, indent, tail] = /^([^]*\n)(.*)\n( *)\^+(\n[^]*)?$/.exec(text) ?? [];
   if (line === undefined || indent === undefined) return <code>{text}</code>;

@@ -1,7 +1,7 @@
-/** Warnings and hints of the server about a statement. */
-import type { Answer } from "../query/answers.ts";
+/** Server warnings and hints for a statement. */
+import type { StatementResult } from "../query/answers.ts";
 
-export function Notices({ answer }: { answer: Answer }) {
+export function Notices({ answer }: { answer: StatementResult }) {
   const statuses =
     answer.summary?.gqlStatusObjects.filter((status) => "isNotification" in status && status.isNotification) ?? [];
   if (statuses.length === 0) return null;

@@ -1,5 +1,5 @@
-/** Says in a line what a statement did. */
-import type { Answer } from "../query/answers.ts";
+/** Summarizes the outcome of a statement in one line. */
+import type { StatementResult } from "../query/answers.ts";
 
 const UPDATES: Record<string, [string, string]> = {
   nodesCreated: ["node created", "nodes created"],
@@ -19,7 +19,7 @@ export function count(number: number, one: string, many: string): string {
   return `${number.toLocaleString("en")}\u00a0${number === 1 ? one : many}`;
 }
 
-export function describeOutcome(answer: Answer): string {
+export function describeOutcome(answer: StatementResult): string {
   const updates = Object.entries(answer.summary?.counters.updates() ?? {})
     .filter(([name, number]) => number > 0 && name in UPDATES)
     .map(([name, number]) => count(number, ...(UPDATES[name] as [string, string])));
@@ -28,8 +28,8 @@ export function describeOutcome(answer: Answer): string {
   return `${parts.length > 0 ? parts.join(", ") : "Done"} in ${duration(answer.elapsedMs)}`;
 }
 
-function rowsText({ rows, isCut }: Answer): string {
-  return isCut ? `the first ${rows.length.toLocaleString("en")} rows, not all` : count(rows.length, "row", "rows");
+function rowsText({ rows, isTruncated }: StatementResult): string {
+  return isTruncated ? `the first ${rows.length.toLocaleString("en")} rows, not all` : count(rows.length, "row", "rows");
 }
 
 export function duration(ms: number): string {

@@ -15,7 +15,7 @@ export interface Operator {
 interface Step {
   name: string;
   details: string;
-  /** How far the operator is below the root. */
+  /** Depth below the root. */
   depth: number;
   expectedRows: number;
   rows: number;
@@ -24,7 +24,7 @@ interface Step {
   memoryBytes: number;
 }
 
-/** How a write got through Raft: microseconds since it was proposed. */
+/** The Raft timeline of a write, in microseconds since its proposal. */
 interface Consensus {
   index: bigint;
   term: bigint;
@@ -35,8 +35,8 @@ interface Consensus {
   applied_us: bigint;
 }
 
-/** What happened to a write, in the order of time. */
-function stationsOf(way: Consensus): { title: string; us: number }[] {
+/** The stages of a write, in chronological order. */
+function stagesOf(way: Consensus): { title: string; us: number }[] {
   const followers = Object.entries(way.on_disk_of_followers_us);
   return [
     { title: "proposed", us: way.proposed_us },
@@ -83,10 +83,10 @@ function whole(value: number): string {
 
 function ConsensusLine({ way }: { way: Consensus }) {
   return (
-    <section class="consensus" aria-label="The way of the write">
+    <section class="consensus" aria-label="Write timeline">
       <h3>How the write became durable</h3>
       <ol>
-        {stationsOf(way).map(({ title, us }) => (
+        {stagesOf(way).map(({ title, us }) => (
           <li key={title}>
             <b>{duration(us / 1000)}</b> {title}
           </li>
@@ -99,13 +99,13 @@ function ConsensusLine({ way }: { way: Consensus }) {
   );
 }
 
-/** What deserves a look first, in a sentence. */
+/** Summarizes the plan's main cost. */
 function advice(steps: Step[], hasRun: boolean): string {
   if (!hasRun) return "This statement was only planned. PROFILE in place of EXPLAIN runs it and measures each step.";
   const total = sum(steps, "timeMs");
   const slowest = steps.reduce((a, b) => (b.timeMs > a.timeMs ? b : a));
   const share = total > 0 ? Math.round((slowest.timeMs / total) * 100) : 0;
-  return `${duration(total)} and ${whole(sum(steps, "hits"))} hits in all. ${slowest.name} took ${share} % of the time.`;
+  return `${duration(total)} and ${whole(sum(steps, "hits"))} hits in total. ${slowest.name} took ${share} % of the time.`;
 }
 
 function sum(steps: Step[], key: "timeMs" | "hits" | "rows"): number {

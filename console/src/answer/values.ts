@@ -1,4 +1,4 @@
-/** Writes values of the database as Cypher text, as JSON and as CSV. */
+/** Formats values as Cypher, JSON and CSV. */
 import neo4j, { type Node, type Path, type Point, type Relationship } from "neo4j-driver-lite";
 import { quoteName } from "../cypher/names.ts";
 
@@ -57,7 +57,7 @@ function pointText({ srid, x, y, z }: Point<bigint>): string {
   return `point({srid: ${srid}, x: ${x}, y: ${y}${z === undefined ? "" : `, z: ${z}`}})`;
 }
 
-/** The value as JSON has it. Numbers that JSON's readers would round, dates and points become texts. */
+/** Converts a value to JSON. Dates, points and numbers that a JSON parser would round become strings. */
 export function asJson(value: unknown): unknown {
   if (value === undefined) return null;
   if (typeof value === "bigint") return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
@@ -88,7 +88,7 @@ export function rowsAsJson(columns: string[], rows: unknown[][]): string {
 export function rowsAsCsv(columns: string[], rows: unknown[][]): string {
   const cell = (value: unknown) => {
     const text = value === null || value === undefined ? "" : typeof value === "string" ? value : asText(value);
-    // A spreadsheet would run such a text as a formula. Some also split a line at semicolons and tabs.
+    // A spreadsheet would run such a string as a formula. Some also split a line at semicolons and tabs.
     const safe = typeof value === "string" && /^(?:\s*[-+=@]|[\t\r])/.test(text) ? `'${text}` : text;
     return /[",;\t\r\n]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
   };

@@ -1,4 +1,4 @@
-/** How far the archive is behind, or how to begin one. */
+/** Shows the archive lag, or how to start archiving. */
 import { boltAddress } from "../server/settings.ts";
 import { archiveLags } from "./health.ts";
 import type { ClusterView } from "./watch.ts";
@@ -14,14 +14,14 @@ function Command({ words }: { words: string[] }) {
 }
 
 export function Backups({ view }: { view: ClusterView }) {
-  const address = boltAddress(view.members.find((member) => !member.silence)?.bolt ?? "HOST:PORT");
+  const address = boltAddress(view.members.find((member) => !member.connectionError)?.bolt ?? "HOST:PORT");
   const lags = [...archiveLags(view.members)].toSorted(([, a], [, b]) => b - a);
   return (
     <section aria-label="Backups">
       <h2>Backups</h2>
       {lags.length === 0 ? (
         <>
-          <p>No archiver has been heard of. This command keeps every transaction in a directory or in S3:</p>
+          <p>No archiver has reported. This command keeps every transaction in a directory or in S3:</p>
           <Command words={["samyama archive", address, "--to archive"]} />
         </>
       ) : (
@@ -29,7 +29,7 @@ export function Backups({ view }: { view: ClusterView }) {
           <thead>
             <tr>
               <th>Database</th>
-              <th>Lag of the archive</th>
+              <th>Archive lag</th>
             </tr>
           </thead>
           <tbody>

@@ -1,4 +1,4 @@
-/** Who leads each database, since when and why, and the elections of the last hour. */
+/** Shows the leader of each database, and the elections of the last hour. */
 import { type Election, electionsOf, leadersOf } from "./leaders.ts";
 import type { ClusterView } from "./watch.ts";
 
@@ -60,7 +60,7 @@ export function Databases({ view }: { view: ClusterView }) {
 }
 
 function describe({ leader, reason }: Election): string {
-  if (leader === undefined) return "nobody led";
+  if (leader === undefined) return "no leader";
   return `node ${leader} took over${reason ? `: ${reason}` : ""}`;
 }
 

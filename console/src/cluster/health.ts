@@ -1,4 +1,4 @@
-/** Answers the question of the page: is the cluster healthy, and if not, what is to be done? */
+/** Diagnoses the cluster's health and suggests remedies. */
 import type { DatabaseOnNode } from "../server/databases.ts";
 import { electionsOf } from "./leaders.ts";
 import type { Member } from "./rows.ts";
@@ -12,7 +12,7 @@ export interface Finding {
 }
 
 /** The graph cannot grow above this share of the memory limit. */
-const MEMORY_END = 0.9;
+const MEMORY_FULL = 0.9;
 const MEMORY_WARNING = 0.75;
 const DISK_WARNING = 0.1;
 const LAG_WARNING_MS = 10_000;
@@ -25,7 +25,7 @@ export function examine({ members, databases }: ClusterView, now: number): Findi
   const findings = [
     ...examineMajority(members),
     ...examineDatabases(databases),
-    ...examineCopies(databases),
+    ...examineReplicas(databases),
     ...examineArchive(members),
     ...members.flatMap(examineMember),
   ];
@@ -42,7 +42,7 @@ export function examine({ members, databases }: ClusterView, now: number): Findi
       level: "warning",
       what: `The leader of a database changed ${most} times in the last hour.`,
       remedy:
-        "The reasons stand below. Leaders that fall silent are mostly on overloaded machines or behind bad links.",
+        "See the reasons below. Leader timeouts usually indicate an overloaded machine or network.",
     });
   }
   return findings.toSorted((a, b) => Number(a.level === "warning") - Number(b.level === "warning"));
@@ -50,7 +50,7 @@ export function examine({ members, databases }: ClusterView, now: number): Findi
 
 function examineMajority(members: Member[]): Finding[] {
   const voters = members.filter((member) => member.voter);
-  const silent = voters.filter((member) => member.silence !== undefined);
+  const silent = voters.filter((member) => member.connectionError !== undefined);
   if (silent.length === 0) return [];
   const names = silent.map((member) => `node ${member.id} (${member.bolt})`).join(" and ");
   const verb = silent.length === 1 ? "does" : "do";
@@ -60,9 +60,9 @@ function examineMajority(members: Member[]): Finding[] {
     return [
       {
         level: "bad",
-        what: `${capital(names)} ${verb} not answer. Writes need ${needed} of ${voters.length} nodes, so nothing can be written.`,
+        what: `${capital(names)} ${verb} not respond. Writes need ${needed} of ${voters.length} nodes, so nothing can be written.`,
         remedy:
-          "Start these nodes again, with their data directories. If their disks are lost: docs/operations/disaster_recovery.md.",
+          "Restart these nodes with their data directories. If their disks are lost: docs/operations/disaster_recovery.md.",
       },
     ];
   }
@@ -70,8 +70,8 @@ function examineMajority(members: Member[]): Finding[] {
   return [
     {
       level: "warning",
-      what: `${capital(names)} ${verb} not answer. The cluster goes on; ${left === 0 ? "one more loss would stop all writes" : `${left} more may fail`}.`,
-      remedy: "Start it again. If its disk is lost, replace it with `samyama cluster replace`.",
+      what: `${capital(names)} ${verb} not respond. The cluster is available; ${left === 0 ? "one more loss would stop all writes" : `${left} more may fail`}.`,
+      remedy: "Restart it. If its disk is lost, replace it with `samyama cluster replace`.",
     },
   ];
 }
@@ -85,34 +85,34 @@ function examineDatabases(databases: DatabaseOnNode[]): Finding[] {
   return [
     {
       level: "bad",
-      what: `Nobody leads ${shown}. Reads and writes wait there.`,
+      what: `No leader for ${shown}. Reads and writes wait there.`,
       remedy:
-        "An election takes less than a second. If this stays, a majority of the nodes cannot reach each other: look at the network.",
+        "An election takes less than a second. If this persists, a majority of the nodes cannot reach each other: check the network.",
     },
   ];
 }
 
-function examineCopies(databases: DatabaseOnNode[]): Finding[] {
+function examineReplicas(databases: DatabaseOnNode[]): Finding[] {
   const having = (status: string) =>
     databases.filter((row) => row.type !== "composite" && row.currentStatus === status);
   const quarantined = having("quarantined").map((row): Finding => ({
     level: "bad",
-    what: `The copy of ${row.name} on node ${row.serverID} is quarantined, because ${row.statusMessage}.`,
-    remedy: "Its files are kept. How to get a new copy: docs/operations/replicas.md.",
+    what: `The replica of ${row.name} on node ${row.serverID} is quarantined, because ${row.statusMessage}.`,
+    remedy: "Its files are kept. To rebuild it: docs/operations/replicas.md.",
   }));
   const starting = having("starting").map((row): Finding => ({
     level: "warning",
     what: `Node ${row.serverID} does not serve ${row.name} yet: ${row.statusMessage}.`,
-    remedy: "It goes on by itself. Do not stop another node meanwhile: `samyama cluster can-stop` tells when you may.",
+    remedy: "It recovers automatically. Do not stop another node meanwhile: `samyama cluster can-stop` reports when it is safe.",
   }));
   return [...quarantined, ...starting.slice(0, 3)];
 }
 
-/** The lag of the archive in milliseconds for each database of which a member has heard from the archiver. */
+/** The archive lag in milliseconds of each database that the archiver has reported. */
 export function archiveLags(members: Member[]): Map<string, number> {
   const lags = new Map<string, number>();
   for (const { database, lagMillis } of members.flatMap((member) => member.archive)) {
-    // A member that the archiver cannot reach has older word than the others.
+    // A member that the archiver cannot reach has a stale report.
     lags.set(database, Math.min(Number(lagMillis), lags.get(database) ?? Infinity));
   }
   return lags;
@@ -123,7 +123,7 @@ function examineArchive(members: Member[]): Finding[] {
   return behind.slice(0, 3).map(([name, lagMs]) => ({
     level: "warning",
     what: `The archive of ${name} is ${Math.round(lagMs / 1000)} s behind.`,
-    remedy: "See whether `samyama archive` runs and reaches its store: docs/howto/point_in_time_recovery.md.",
+    remedy: "Check that `samyama archive` is running and can reach its store: docs/howto/point_in_time_recovery.md.",
   }));
 }
 
@@ -135,14 +135,14 @@ function examineMember(member: Member): Finding[] {
   if (node.problem !== null) {
     const remedy =
       node.status === "failed"
-        ? "Read the last lines of its log, mend the cause, and start it again."
-        : "It goes on by itself once the cause is gone.";
+        ? "Check its log, fix the cause, and restart it."
+        : "It recovers automatically once the cause is gone.";
     findings.push({ level: "bad", what: `Node ${id}: ${node.problem}`, remedy });
   }
   const used = Number(node.memoryUsed) / Number(node.memoryLimit);
   if (used > MEMORY_WARNING) {
     warn(
-      `Node ${id} uses ${percent(used)} of its memory limit. Above ${percent(MEMORY_END)}, the graph cannot grow.`,
+      `Node ${id} uses ${percent(used)} of its memory limit. Above ${percent(MEMORY_FULL)}, the graph cannot grow.`,
       "Delete data, or raise limits.memory_bytes_max on all nodes: docs/operations/memory.md.",
     );
   }
@@ -163,13 +163,13 @@ function examineMember(member: Member): Finding[] {
   if ((flushTime(member, 0.99) ?? 0) > FLUSH_WARNING_MICROS) {
     warn(
       `The disk of node ${id} is slow: its p99 flush latency is above 100 ms.`,
-      "Each write waits for the disks of a majority. Look for other programs that use this disk.",
+      "Each write waits for the disks of a majority. GraphStyle for other programs that use this disk.",
     );
   }
   return findings;
 }
 
-/** The time in microseconds within which a share of the flushes ended. Infinity if it is above all bounds. */
+/** A quantile of the flush latency, in microseconds. Infinity if it exceeds all buckets. */
 export function flushTime(member: Member, share: number): number | undefined {
   const total = member.flushes.reduce((sum, row) => sum + Number(row.count), 0);
   if (total === 0) return undefined;

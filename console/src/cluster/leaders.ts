@@ -1,16 +1,16 @@
-/** Puts together what the members know about who leads which database. */
+/** Merges the members' views of database leadership. */
 import type { Member } from "./rows.ts";
 
 export interface Election {
   database: string;
   term: number;
   at: number;
-  /** Undefined if nobody led from then on. */
+  /** Undefined if the database became leaderless. */
   leader: number | undefined;
   reason: string | undefined;
 }
 
-/** All elections that any member saw, newest first. The winner of an election knows why there was one. */
+/** All observed elections, newest first. Only the winner knows the reason. */
 export function electionsOf(members: Member[]): Election[] {
   const elections = new Map<string, Election>();
   for (const row of members.flatMap((member) => member.elections)) {
@@ -28,7 +28,7 @@ export function electionsOf(members: Member[]): Election[] {
   return [...elections.values()].toSorted((a, b) => b.at - a.at || b.term - a.term);
 }
 
-/** The newest election of each database that somebody won. */
+/** The latest successful election of each database. */
 export function leadersOf(elections: Election[]): Map<string, Election> {
   const leaders = new Map<string, Election>();
   for (const election of elections) {

@@ -1,4 +1,4 @@
-/** One member: what it leads, how far it is behind, and how much room it has. */
+/** A member's leadership, replication lag and capacity. */
 import { duration } from "../answer/outcome.ts";
 import { flushTime, percent } from "./health.ts";
 import { electionsOf, leadersOf } from "./leaders.ts";
@@ -42,7 +42,7 @@ function leads(member: Member, view: ClusterView): string {
   return names.length <= 2 ? `leads ${names.join(" and ")}` : `leads ${names.length} databases`;
 }
 
-/** How far this member is behind in the database in which it is the most. Only leaders know it. */
+/** The member's maximum lag across databases. Only leaders report it. */
 function lag(member: Member, view: ClusterView): string {
   const rows = view.members.flatMap((other) => other.replication).filter((row) => Number(row.serverId) === member.id);
   const behind = rows.toSorted((a, b) => Number(b.lagMillis ?? 0) - Number(a.lagMillis ?? 0))[0];
@@ -60,12 +60,12 @@ function flushes(member: Member): string {
 
 export function MemberCard({ member, view }: { member: Member; view: ClusterView }) {
   const { node } = member;
-  const isLeader = !member.silence && leads(member, view).startsWith("leads");
+  const isLeader = !member.connectionError && leads(member, view).startsWith("leads");
   return (
-    <article class={`member ${member.silence ? "silent" : ""}`} aria-label={`Node ${member.id}`} data-leader={isLeader}>
+    <article class={`member ${member.connectionError ? "silent" : ""}`} aria-label={`Node ${member.id}`} data-leader={isLeader}>
       <h2>
         Node {member.id}{" "}
-        <span class={member.silence ? "bad" : "quiet"}>{member.silence ? "does not answer" : leads(member, view)}</span>
+        <span class={member.connectionError ? "bad" : "quiet"}>{member.connectionError ? "is unreachable" : leads(member, view)}</span>
       </h2>
       <p class="quiet">{member.bolt}</p>
       {member.silentSince !== undefined && <p>Since {new Date(member.silentSince).toLocaleTimeString()}</p>}

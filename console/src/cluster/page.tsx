@@ -1,4 +1,4 @@
-/** The cluster at one look: whether it is healthy and what to do, then the facts behind the verdict. */
+/** The cluster overview: health and remedies first, then details. */
 import { useEffect } from "preact/hooks";
 import { Backups } from "./backups.tsx";
 import "./cluster.css";
@@ -11,12 +11,12 @@ import { cluster, type ClusterView, watchCluster } from "./watch.ts";
 function Verdict({ view }: { view: ClusterView }) {
   const findings = examine(view, Date.now());
   const isBad = findings.some((finding) => finding.level === "bad");
-  const title = isBad ? "Something does not work" : findings.length > 0 ? "It works, but look at this" : "Healthy";
+  const title = isBad ? "Unhealthy" : findings.length > 0 ? "Needs attention" : "Healthy";
   const level = isBad ? "bad" : findings.length > 0 ? "warning" : "good";
   return (
     <section class={`verdict ${level}`} role="status" aria-label="Health">
       <h1>{title}</h1>
-      {findings.length === 0 && <p>{calm(view)}</p>}
+      {findings.length === 0 && <p>{healthySummary(view)}</p>}
       <ul>
         {findings.map(({ what, remedy, level: own }) => (
           <li key={what}>
@@ -29,10 +29,10 @@ function Verdict({ view }: { view: ClusterView }) {
   );
 }
 
-function calm({ members }: ClusterView): string {
+function healthySummary({ members }: ClusterView): string {
   const voters = members.filter((member) => member.voter).length;
   if (voters === 1) return "One node runs. No other node has the data, so keep backups, or add two nodes.";
-  return `All ${members.length} nodes answer. ${Math.floor((voters - 1) / 2)} of them may fail, and the others go on.`;
+  return `All ${members.length} nodes are up. ${Math.floor((voters - 1) / 2)} of them can fail without downtime.`;
 }
 
 export default function ClusterPage() {
@@ -42,7 +42,7 @@ export default function ClusterPage() {
     return (
       <main class="cluster">
         <p class="quiet" role="status">
-          Asking the nodes…
+          Contacting the nodes…
         </p>
       </main>
     );

@@ -1,4 +1,4 @@
-/** The rows of the procedures with which a node describes itself. Times in `at...` are milliseconds since 1970. */
+/** Row types of the node status procedures. `at...` fields are milliseconds since the Unix epoch. */
 
 export interface NodeRow {
   version: string;
@@ -35,7 +35,7 @@ export interface ElectionRow {
   database: string;
   term: bigint;
   atMillis: bigint;
-  /** Null if nobody led from then on. */
+  /** Null if the database became leaderless. */
   leader: bigint | null;
   /** Null if another node won, which knows the reason. */
   reason: string | null;
@@ -75,16 +75,16 @@ export interface MemberRow {
   voter: boolean;
 }
 
-/** What one member said about itself in the newest round. */
+/** A member's status from the latest poll. */
 export interface Member {
   id: number;
   bolt: string;
   voter: boolean;
-  /** Why the member did not answer, if it did not. */
-  silence?: string;
-  /** Why the member answered, but did not tell, for example because the user may not ask. */
+  /** Why the member is unreachable, if it is. */
+  connectionError?: string;
+  /** The error that the member returned, such as a missing privilege. */
   refusal?: string;
-  /** Since when it has not answered, by this browser's clock. */
+  /** When it became unreachable, by the browser's clock. */
   silentSince?: number;
   node?: NodeRow;
   replication: ReplicationRow[];

@@ -1,4 +1,4 @@
-/** What runs at this moment, and what took long. */
+/** Running transactions and slow statements. */
 import { useSignal } from "@preact/signals";
 import { duration } from "../answer/outcome.ts";
 import { asProblem } from "../server/errors.ts";

@@ -1,8 +1,6 @@
 /**
- * Asks every member about itself, every two seconds.
- *
- * Each member has a driver of its own, and answers from its memory. So the page also works while the cluster
- * has no majority, and after the node that it came from has died.
+ * Polls every member every two seconds. Each has its own driver and responds from local state, so the page works
+ * without a quorum, and after the node that served it has failed.
  */
 import { signal } from "@preact/signals";
 import neo4j, { type Driver } from "neo4j-driver-lite";
@@ -21,8 +19,8 @@ import type {
   TransactionRow,
 } from "./rows.ts";
 
-const EVERY_MS = 2000;
-/** A member that takes longer is shown as one that does not answer. */
+const POLL_INTERVAL_MS = 2000;
+/** A slower member is shown as unreachable. */
 const TIMEOUT_MS = 4000;
 
 export interface ClusterView {
@@ -36,9 +34,9 @@ type Known = Pick<Member, "id" | "bolt" | "voter">;
 
 const drivers = new Map<string, Driver>();
 let known: Known[] = [];
-/** The newest word of each member. */
+/** The latest status of each member. */
 const members = new Map<number, Member>();
-/** Members whose answer is awaited. One that takes long does not delay what the others say. */
+/** Members with a request in flight. A slow member does not delay the others. */
 const asked = new Set<number>();
 
 function driverOf(bolt: string): Driver {
@@ -50,8 +48,8 @@ function driverOf(bolt: string): Driver {
   return driver;
 }
 
-/** Asks a node questions that it answers from its own memory, without the other nodes. */
-async function askNode<Answers extends unknown[]>(bolt: string, ...questions: string[]): Promise<Answers> {
+/** Runs queries that a node serves from local state. */
+async function queryNode<Answers extends unknown[]>(bolt: string, ...questions: string[]): Promise<Answers> {
   const session = driverOf(bolt).session({ database: "system", defaultAccessMode: neo4j.session.READ });
   try {
     const answers: unknown[] = [];
@@ -62,13 +60,13 @@ async function askNode<Answers extends unknown[]>(bolt: string, ...questions: st
     }
     return answers as Answers;
   } finally {
-    // The answer does not wait for this, because a node that has died delays it.
+    // Not awaited, because a dead node would delay the result.
     void session.close().catch(() => undefined);
   }
 }
 
 function withTimeout<T>(answer: Promise<T>): Promise<T> {
-  const end = new Promise<never>((_, reject) => setTimeout(() => reject(new Error("No answer in time.")), TIMEOUT_MS));
+  const end = new Promise<never>((_, reject) => setTimeout(() => reject(new Error("Request timed out.")), TIMEOUT_MS));
   return Promise.race([answer, end]);
 }
 
@@ -76,7 +74,7 @@ async function readMember(member: Known): Promise<Member> {
   const nothing = { replication: [], archive: [], elections: [], flushes: [], slow: [], transactions: [] };
   try {
     const [[node], replication, archive, elections, flushes, slow, transactions] = await withTimeout(
-      askNode<[NodeRow[], ReplicationRow[], ArchiveRow[], ElectionRow[], FlushRow[], SlowRow[], TransactionRow[]]>(
+      queryNode<[NodeRow[], ReplicationRow[], ArchiveRow[], ElectionRow[], FlushRow[], SlowRow[], TransactionRow[]]>(
         member.bolt,
         "CALL samyama.node()",
         "CALL samyama.replication()",
@@ -93,22 +91,22 @@ async function readMember(member: Known): Promise<Member> {
     const problem = asProblem(error);
     if (problem.code.startsWith("Neo.")) return { ...member, ...nothing, refusal: problem.message };
     const before = members.get(member.id);
-    return { ...member, ...nothing, silence: problem.message, silentSince: before?.silentSince ?? Date.now() };
+    return { ...member, ...nothing, connectionError: problem.message, silentSince: before?.silentSince ?? Date.now() };
   }
 }
 
-/** Asks for the members and databases. The first node that answers is enough. */
+/** Lists the members and databases, using the first response. */
 async function readList(): Promise<void> {
   const { node, bolt: own } = connection.value?.settings ?? {};
   const addresses = [...new Set([own, ...known.map((member) => member.bolt)])].filter((bolt) => bolt !== undefined);
   const [rows, found] = await Promise.any(
     addresses.map((bolt) =>
-      withTimeout(askNode<[MemberRow[], DatabaseOnNode[]]>(bolt, "CALL samyama.cluster()", "SHOW DATABASES YIELD *")),
+      withTimeout(queryNode<[MemberRow[], DatabaseOnNode[]]>(bolt, "CALL samyama.cluster()", "SHOW DATABASES YIELD *")),
     ),
   );
-  // The bar at the top shows this, too, so that it agrees with the page.
+  // Keeps the top bar consistent with the page.
   databases.value = found;
-  // This browser may reach the node of the page by another address than the nodes use, for example through a tunnel.
+  // The browser may reach this node at an unadvertised address, for example through a tunnel.
   known = rows.map(({ id, bolt, voter }) => ({ id: Number(id), bolt: Number(id) === node && own ? own : bolt, voter }));
 }
 
@@ -118,23 +116,23 @@ async function refresh(member: Known): Promise<void> {
   members.set(member.id, await readMember(member));
   asked.delete(member.id);
   const all = known.map(({ id }) => members.get(id));
-  // A verdict needs a word of every member.
+  // The diagnosis needs the status of every member.
   if (all.every((one) => one !== undefined)) cluster.value = { members: all, databases: databases.value };
 }
 
 async function look(): Promise<void> {
-  // If no node answers, the members known so far say so themselves.
+  // If no node responds, polling the known members reports it.
   await readList().catch(() => undefined);
   for (const member of known) void refresh(member);
 }
 
-/** Starts to look, and returns a function that ends it. */
+/** Starts polling, and returns a function that stops it. */
 export function watchCluster(): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   let isOver = false;
   const again = async () => {
     if (!document.hidden) await look();
-    if (!isOver) timer = setTimeout(() => void again(), EVERY_MS);
+    if (!isOver) timer = setTimeout(() => void again(), POLL_INTERVAL_MS);
   };
   void again();
   return () => {

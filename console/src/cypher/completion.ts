@@ -1,6 +1,6 @@
 /**
- * Completion in the editor. The grammar of `@neo4j-cypher/language-support` decides what may follow at the
- * cursor. It is large, so it is loaded when somebody begins to type.
+ * Completion in the editor. The grammar of `@neo4j-cypher/language-support` decides what may follow at the cursor. It
+ * is large, so it is loaded on the first keystroke.
  */
 import {
   autocompletion,
@@ -13,7 +13,7 @@ import { parameters } from "../query/parameters.ts";
 import { statementAt } from "./statements.ts";
 import { vocabulary } from "./vocabulary.ts";
 
-/** What kind of name an entry is, by the numbers of the Language Server Protocol. */
+/** Completion kinds, by their Language Server Protocol number. */
 const KINDS: Record<number, string> = {
   3: "function",
   2: "procedure",

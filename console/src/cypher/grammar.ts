@@ -1,2 +1,2 @@
-/** The part of the grammar package that completion needs. As a module of its own, it leaves out the rest of the package. */
+/** Re-exports only what completion needs, so that the bundler drops the rest of the package. */
 export { autocomplete } from "@neo4j-cypher/language-support";

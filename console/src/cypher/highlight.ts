@@ -1,4 +1,4 @@
-/** Colours for Cypher in the editor: a tokenizer that works line by line, and the style of each kind of token. */
+/** Cypher syntax highlighting: a line-based tokenizer and token styles. */
 import { HighlightStyle, StreamLanguage, type StringStream, syntaxHighlighting } from "@codemirror/language";
 import { tags } from "@lezer/highlight";
 

@@ -1,15 +1,15 @@
-/** Underlines mistakes while somebody types: the server compiles each statement without running it. */
+/** Underlines errors as the user types. The server compiles each statement without running it. */
 import { type Diagnostic, linter } from "@codemirror/lint";
 import type { EditorView } from "@codemirror/view";
 import { parameters } from "../query/parameters.ts";
-import { ask } from "../server/connection.ts";
+import { fetchRows } from "../server/connection.ts";
 import { asProblem, type Problem } from "../server/errors.ts";
 import { splitStatements, type Statement } from "./statements.ts";
 
 /** Statements that are compiled at each pause. A long script is checked when it runs. */
 const STATEMENTS_MAX = 10;
 
-async function findMistakes(view: EditorView): Promise<Diagnostic[]> {
+async function findErrors(view: EditorView): Promise<Diagnostic[]> {
   const statements = splitStatements(view.state.doc.toString()).slice(0, STATEMENTS_MAX);
   const found = await Promise.all(statements.map(check));
   return found.flat();
@@ -19,7 +19,7 @@ async function check(statement: Statement): Promise<Diagnostic[]> {
   const prefix = /^\s*(?:EXPLAIN|PROFILE)\b/i.exec(statement.text)?.[0] ?? "";
   const added = "EXPLAIN ";
   try {
-    await ask(added + statement.text.slice(prefix.length), parameters.value);
+    await fetchRows(added + statement.text.slice(prefix.length), parameters.value);
     return [];
   } catch (error) {
     const problem = asProblem(error);
@@ -28,7 +28,7 @@ async function check(statement: Statement): Promise<Diagnostic[]> {
   }
 }
 
-/** Marks the word at the place that the server names. */
+/** Underlines the word at the reported position. */
 export function underline(statement: Statement, problem: Problem, offset: number): Diagnostic {
   const at = Math.min(Math.max(offset, 0), statement.text.length);
   const word = /^(?:[\p{L}\p{N}_]+|\S)/u.exec(statement.text.slice(at))?.[0] ?? "";
@@ -45,4 +45,4 @@ function firstLine(message: string): string {
   return (message.split("\n")[0] ?? message).replace(/ \(line \d+, column \d+ \(offset: \d+\)\)/, "");
 }
 
-export const cypherMistakes = linter(findMistakes, { delay: 600 });
+export const cypherLinter = linter(findErrors, { delay: 600 });

@@ -1,4 +1,4 @@
-/** Writes a label, a type or a property key as it has to stand in a statement. */
+/** Quotes a label, type or property key for use in a statement. */
 export function quoteName(name: string): string {
   if (/^[\p{L}_][\p{L}\p{N}_]*$/u.test(name)) return name;
   // A backslash could begin the escape of another character.

@@ -1,7 +1,7 @@
-/** Splits a text into statements at the semicolons that are not inside strings, names or comments. */
+/** Splits a script at semicolons outside strings, names and comments. */
 export interface Statement {
   text: string;
-  /** Where the statement begins in the whole text. */
+  /** The offset in the script. */
   from: number;
   to: number;
 }
@@ -28,7 +28,7 @@ function isOnlyComments(text: string): boolean {
   return text.replaceAll(/\/\*[\s\S]*?(?:\*\/|$)|\/\/[^\r\n]*/g, "").trim() === "";
 }
 
-/** The statement in which the cursor is, or the last one before it. */
+/** The statement at the cursor, or the last one before it. */
 export function statementAt(text: string, position: number): Statement | undefined {
   const statements = splitStatements(text);
   return statements.find((statement) => position <= statement.to + 1) ?? statements.at(-1);

@@ -1,11 +1,11 @@
-/** The names that completion offers: those of the chosen database, and the server's functions and procedures. */
+/** Completion candidates: the selected database's tokens, and the server's functions and procedures. */
 import type { DbSchema, Neo4jFunction, Neo4jProcedure } from "@neo4j-cypher/language-support";
-import { ask, database } from "../server/connection.ts";
+import { fetchRows, database } from "../server/connection.ts";
 
 const VERSION = "CYPHER 5";
 const read = new Map<string, Promise<DbSchema>>();
 
-/** Reads the names once for each database, and again after {@link forgetVocabulary}. */
+/** Reads the names once for each database, and again after {@link invalidateVocabulary}. */
 export function vocabulary(): Promise<DbSchema> {
   const name = database.value ?? "";
   let found = read.get(name);
@@ -18,19 +18,19 @@ export function vocabulary(): Promise<DbSchema> {
 }
 
 /** To be called after a write, which may have added labels, types or keys. */
-export function forgetVocabulary(): void {
+export function invalidateVocabulary(): void {
   read.delete(database.value ?? "");
 }
 
 async function readVocabulary(): Promise<DbSchema> {
   const [names, functions, procedures] = await Promise.all([
-    ask<{ labels: string[]; types: string[]; keys: string[] }>(`
+    fetchRows<{ labels: string[]; types: string[]; keys: string[] }>(`
       CALL () { CALL db.labels() YIELD label RETURN collect(label) AS labels }
       CALL () { CALL db.relationshipTypes() YIELD relationshipType RETURN collect(relationshipType) AS types }
       CALL () { CALL db.propertyKeys() YIELD propertyKey RETURN collect(propertyKey) AS keys }
       RETURN labels, types, keys`),
-    ask<Neo4jFunction>("SHOW FUNCTIONS YIELD *"),
-    ask<Neo4jProcedure>("SHOW PROCEDURES YIELD *"),
+    fetchRows<Neo4jFunction>("SHOW FUNCTIONS YIELD *"),
+    fetchRows<Neo4jProcedure>("SHOW PROCEDURES YIELD *"),
   ]);
   const byName = <Row extends { name: string }>(rows: Row[]) => Object.fromEntries(rows.map((row) => [row.name, row]));
   return {

@@ -1,9 +1,9 @@
-/** Finds the nodes and relationships in the rows of an answer. */
+/** Extracts the nodes and relationships from a result. */
 import type { Node, Relationship } from "neo4j-driver-lite";
 import { isNode, isPath, isPlainMap, isRelationship } from "../answer/values.ts";
 import type { GraphData, GraphNode, GraphRelationship } from "./model.ts";
 
-/** Collects every node and relationship in the rows, also those inside of lists, maps and paths, each once. */
+/** Collects the distinct nodes and relationships, including those in lists, maps and paths. */
 export function collectGraph(rows: unknown[][]): GraphData {
   const nodes = new Map<string, GraphNode>();
   const relationships = new Map<string, GraphRelationship>();

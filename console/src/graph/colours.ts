@@ -1,4 +1,4 @@
-/** Colours of labels. They can be told apart on light and on dark ground, and by most people who confuse colours. */
+/** Label colours, distinguishable on light and dark backgrounds and with most kinds of colour blindness. */
 const PALETTE = [
   "#3f7fc4",
   "#d9772b",
@@ -26,7 +26,7 @@ export function colourOf(label: string | undefined): string {
   return colour;
 }
 
-/** Colours of everything else in a picture, which cannot take them from the style sheet. */
+/** The remaining colours. A canvas cannot take them from the style sheet. */
 export interface Ink {
   ground: string;
   text: string;

@@ -1,4 +1,4 @@
-/** The way of a line from the rim of one node to the rim of another. The screen and the SVG file use the same. */
+/** Edge geometry, shared by the canvas and the SVG export. */
 import type { SceneLine, SceneNode } from "./scene.ts";
 
 export interface Point {
@@ -14,7 +14,7 @@ export interface Curve {
   middle: Point;
 }
 
-/** Room between the tip of an arrow and the node. */
+/** Gap between the tip of an arrow and the node. */
 const GAP = 2;
 
 export function curveOf({ from, to, bend }: SceneLine): Curve {
@@ -39,7 +39,7 @@ function rim(node: SceneNode, towards: Point): Point {
   return { x: node.x + (towards.x - node.x) * share, y: node.y + (towards.y - node.y) * share };
 }
 
-/** The circle that stands for a relationship of a node with itself. The node covers a part of it. */
+/** The circle of a self-loop, partly covered by its node. */
 export function loopOf({ from, bend }: SceneLine): Point & { radius: number; top: number } {
   const radius = from.radius * 0.75 + bend / 2;
   // It is above the node, or below if most neighbours are above.
@@ -62,7 +62,7 @@ export function arrowOf({ control, end }: Curve): [Point, Point, Point] {
   ];
 }
 
-/** The angle at which a text along the line can be read. */
+/** The angle that keeps text along the line upright. */
 export function readableAngle({ from, to }: SceneLine): number {
   const angle = Math.atan2(to.y - from.y, to.x - from.x);
   return Math.abs(angle) > Math.PI / 2 ? angle + Math.PI : angle;

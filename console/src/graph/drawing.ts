@@ -1,35 +1,33 @@
 /**
- * Draws a graph into an element of the page, and lets the user move, choose and hide nodes.
- *
- * It knows nothing of the page around it, so that other pages can use it as well. Large graphs stay fluent because
- * a whole picture is painted only when it has changed: while it is moved, its last image is moved, and while a
- * node is dragged, only this node and its lines are painted again.
+ * Draws an interactive graph into an element. It is independent of the console, so other pages can embed it. To keep
+ * large graphs responsive, only a change triggers a full repaint: panning moves a cached image, and dragging repaints
+ * only the node and its edges.
  */
 import type { Ink } from "./colours.ts";
 import { curveOf, loopOf, type Point } from "./curve.ts";
 import { listenToGestures } from "./gestures.ts";
 import { Layout } from "./layout.ts";
-import type { LayoutAnswer } from "./layout_types.ts";
+import type { LayoutUpdate } from "./layout_types.ts";
 import type { GraphData, GraphNode, GraphRelationship } from "./model.ts";
 import { type Camera, paint } from "./paint.ts";
-import { type Look, Scene, type SceneLine, type SceneNode } from "./scene.ts";
+import { type GraphStyle, Scene, type SceneLine, type SceneNode } from "./scene.ts";
 
 export interface DrawingEvents {
   onChoose(item: GraphNode | GraphRelationship | undefined): void;
   onExpand(node: GraphNode): void;
-  /** Called once the nodes stand, with the time since they were added. */
+  /** Called once the layout has settled, with the time since they were added. */
   onStand(elapsedMs: number): void;
 }
 
 /** With more relationships than this, they are plain lines without arrowheads and types. */
 export const DETAILED_MAX = 500;
 const SCALE = { min: 0.02, max: 5 };
-/** Pixels that stay free around the outermost nodes, for captions and for the buttons at the bottom. */
-const ROOM = { side: 60, top: 40, bottom: 90 };
-/** How near to the middle of a line a tap has to be. */
+/** Margin in pixels, for captions and the bottom buttons. */
+const MARGIN = { side: 60, top: 40, bottom: 90 };
+/** Maximum distance of a tap from the middle of a line. */
 const LINE_PIXELS = 12;
-/** A large picture is painted anew so long after it was moved last. */
-const REST_MS = 120;
+/** Delay before a large graph is repainted after panning. */
+const REPAINT_DELAY_MS = 120;
 
 export class Drawing {
   readonly scene = new Scene();
@@ -41,17 +39,17 @@ export class Drawing {
   readonly #layout = new Layout();
   readonly #events: DrawingEvents;
   readonly #observer = new ResizeObserver(() => this.#resize());
-  #look: Look;
+  #look: GraphStyle;
   #ink: Ink;
   #camera: Camera = { x: 0, y: 0, scale: 1 };
-  /** Whether the user has moved the picture, which then no longer follows the layout. */
+  /** Whether the user has panned, after which the camera stops following the layout. */
   #isHeld = false;
   #chosen: string | undefined;
   #dragged: SceneNode | undefined;
   #frame = 0;
   #rest: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(element: HTMLElement, data: GraphData, look: Look, ink: Ink, events: DrawingEvents) {
+  constructor(element: HTMLElement, data: GraphData, look: GraphStyle, ink: Ink, events: DrawingEvents) {
     this.#element = element;
     this.#look = look;
     this.#ink = ink;
@@ -79,7 +77,7 @@ export class Drawing {
     });
   }
 
-  /** Adds what is not there yet, and finds places for it. */
+  /** Adds the new entities and lays them out. */
   add(data: GraphData): void {
     const isNew = this.scene.lines.size === 0;
     if (!this.scene.add(data)) return;
@@ -103,9 +101,9 @@ export class Drawing {
     });
   }
 
-  #place(nodes: SceneNode[], { places }: LayoutAnswer): void {
+  #place(nodes: SceneNode[], { places }: LayoutUpdate): void {
     nodes.forEach((node, at) => {
-      // A node that the user moves, or has moved, stays there.
+      // Dragging a node pins it.
       if (node.isFixed || node === this.#dragged) return;
       node.x = places[at * 2] as number;
       node.y = places[at * 2 + 1] as number;
@@ -118,10 +116,10 @@ export class Drawing {
   #wholeView(): Camera {
     const { left, right, top, bottom } = this.scene.extent();
     const { clientWidth: width, clientHeight: height } = this.#element;
-    const side = Math.min(ROOM.side, width / 8);
-    const fitting = Math.min((width - 2 * side) / (right - left), (height - ROOM.top - ROOM.bottom) / (bottom - top));
+    const side = Math.min(MARGIN.side, width / 8);
+    const fitting = Math.min((width - 2 * side) / (right - left), (height - MARGIN.top - MARGIN.bottom) / (bottom - top));
     const scale = Math.min(1, Math.max(fitting, SCALE.min));
-    return { x: (left + right) / 2, y: (top + bottom + (ROOM.bottom - ROOM.top) / scale) / 2, scale };
+    return { x: (left + right) / 2, y: (top + bottom + (MARGIN.bottom - MARGIN.top) / scale) / 2, scale };
   }
 
   get #isDetailed(): boolean {
@@ -130,7 +128,7 @@ export class Drawing {
 
   // ------------------------------------------------------------------------------------------------ painting
 
-  /** Paints the whole picture anew in the next frame. */
+  /** Schedules a full repaint for the next frame. */
   #repaint(): void {
     this.#imageCamera = undefined;
     this.#show();
@@ -208,7 +206,7 @@ export class Drawing {
     }
     this.#show();
     clearTimeout(this.#rest);
-    this.#rest = setTimeout(() => this.#repaint(), REST_MS);
+    this.#rest = setTimeout(() => this.#repaint(), REPAINT_DELAY_MS);
   }
 
   #zoomAt(factor: number, at: Point): void {
@@ -303,7 +301,7 @@ export class Drawing {
     this.choose(undefined);
   }
 
-  restyle(look: Look, ink: Ink): void {
+  restyle(look: GraphStyle, ink: Ink): void {
     this.#look = look;
     this.#ink = ink;
     this.scene.restyle(look);

@@ -1,15 +1,15 @@
-/** Asks the database for more of the graph than an answer contains. */
-import { ask, database, moment } from "../server/connection.ts";
+/** Fetches entities beyond those in a result. */
+import { fetchRows, database, moment } from "../server/connection.ts";
 import { collectGraph } from "./collect.ts";
 import type { GraphData } from "./model.ts";
 
-/** Neighbours that one double click brings. */
+/** Maximum neighbours fetched per double click. */
 export const NEIGHBOURS_MAX = 100;
 const RELATIONSHIPS_MAX = 10_000;
 
-/** Reads the same moment as the answer that is drawn. */
+/** Reads at the same point in time as the displayed result. */
 function read<Row extends object>(statement: string, parameters: Record<string, unknown>): Promise<Row[]> {
-  return ask<Row>(statement, parameters, database.value, moment.value);
+  return fetchRows<Row>(statement, parameters, database.value, moment.value);
 }
 
 /** The neighbours of a node, with their relationships to it. */

@@ -1,4 +1,4 @@
-/** Makes files of a drawing: SVG and PNG, with everything that is in it, not only what the screen shows. */
+/** Exports the whole drawing, including off-screen parts, as SVG or PNG. */
 import type { Ink } from "./colours.ts";
 import { arrowOf, curveOf, loopOf, type Point, readableAngle } from "./curve.ts";
 import { DETAILED_MAX, type Drawing } from "./drawing.ts";
@@ -13,7 +13,7 @@ function at({ x, y }: Point): string {
   return `${x.toFixed(1)} ${y.toFixed(1)}`;
 }
 
-/** Room for captions around the outermost nodes. */
+/** Margin for captions around the outermost nodes. */
 const MARGIN = { x: 95, y: 40 };
 
 function extentOf({ scene }: Drawing): Extent {
@@ -72,6 +72,6 @@ export function asPng(drawing: Drawing, ink: Ink): Promise<Blob> {
   const part = { nodes: nodes.values(), lines: lines.values(), isDetailed: lines.size <= DETAILED_MAX };
   paint(context, part, { x: (left + right) / 2, y: (top + bottom) / 2, scale: 1 }, ink, undefined);
   return new Promise((resolve, reject) => {
-    canvas.toBlob((blob) => (blob ? resolve(blob) : reject(new Error("The browser made no picture."))), "image/png");
+    canvas.toBlob((blob) => (blob ? resolve(blob) : reject(new Error("The browser could not create the image."))), "image/png");
   });
 }

@@ -1,4 +1,4 @@
-/** Turns what mouse, fingers and keys do on a picture into a few meanings. */
+/** Translates mouse, touch and keyboard events into gestures. */
 import type { Point } from "./curve.ts";
 
 export interface GestureEvents {
@@ -12,7 +12,7 @@ export interface GestureEvents {
   onDoubleTap(at: Point): void;
 }
 
-/** A pointer that moves less than this taps. */
+/** A shorter movement counts as a tap. */
 const TAP_PIXELS = 5;
 const DOUBLE_TAP_MS = 350;
 const KEY_PIXELS = 60;

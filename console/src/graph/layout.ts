@@ -1,16 +1,16 @@
-/** Runs the layout of one picture in a worker. */
-import type { LayoutAnswer, LayoutQuestion } from "./layout_types.ts";
+/** Runs a graph layout in a worker. */
+import type { LayoutUpdate, LayoutRequest } from "./layout_types.ts";
 import LayoutWorker from "./layout.worker.ts?worker&inline";
 
 export class Layout {
   #worker: Worker | undefined;
 
-  /** Starts anew. `onPlaces` is called with the places of all nodes until they stand. */
-  start(question: LayoutQuestion, onPlaces: (answer: LayoutAnswer) => void): void {
+  /** Restarts the layout. `onPositions` receives the node positions until they settle. */
+  start(question: LayoutRequest, onPositions: (answer: LayoutUpdate) => void): void {
     this.stop();
     this.#worker = new LayoutWorker();
-    this.#worker.onmessage = ({ data }: MessageEvent<LayoutAnswer>) => {
-      onPlaces(data);
+    this.#worker.onmessage = ({ data }: MessageEvent<LayoutUpdate>) => {
+      onPositions(data);
       if (data.isDone) this.stop();
     };
     this.#worker.postMessage(question);

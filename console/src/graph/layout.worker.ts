@@ -1,4 +1,4 @@
-/** Computes places for the nodes, away from the thread that draws. See `layout.ts` for the messages. */
+/** Computes node positions off the main thread. See `layout.ts` for the messages. */
 import {
   forceCollide,
   forceLink,
@@ -9,17 +9,17 @@ import {
   type SimulationLinkDatum,
   type SimulationNodeDatum,
 } from "d3-force";
-import { type LayoutQuestion, NODE_RADIUS } from "./layout_types.ts";
+import { type LayoutRequest, NODE_RADIUS } from "./layout_types.ts";
 import { forceOffLines } from "./off_lines.ts";
 
-/** So few nodes leave room for longer lines, on which long types fit. */
+/** Small graphs get longer edges, to fit long type names. */
 const FEW_NODES = 8;
-/** With more lines than this, most places lie on some line. */
+/** With more edges, nodes cannot avoid them. */
 const SPARSE_LINKS_MAX = 100;
-/** Nodes leave the lines only when the layout has cooled to this heat. Before that they have to cross lines freely. */
+/** Edges repel nodes only below this alpha. Until then, nodes must cross edges freely to untangle. */
 const UNTANGLED_HEAT = 0.1;
 
-/** Time between two reports of places. The page needs longer to draw a larger graph. */
+/** Interval between position updates. Larger graphs take longer to draw. */
 function reportEveryMs(nodes: number): number {
   return Math.max(40, nodes / 10);
 }
@@ -33,7 +33,7 @@ function places(nodes: SimulationNodeDatum[]): Float32Array {
   return result;
 }
 
-onmessage = ({ data }: MessageEvent<LayoutQuestion>) => {
+onmessage = ({ data }: MessageEvent<LayoutRequest>) => {
   const { positions, fixed, links, heat } = data;
   const nodes: SimulationNodeDatum[] = fixed.map((isFixed, at) => {
     const [x, y] = [positions[at * 2], positions[at * 2 + 1]] as [number, number];
@@ -44,7 +44,7 @@ onmessage = ({ data }: MessageEvent<LayoutQuestion>) => {
   const simulation = forceSimulation(nodes)
     .stop()
     .alpha(heat)
-    // A large graph gets fewer steps: it stands after seconds, not after a minute.
+    // A large graph gets fewer iterations, so that it settles within seconds.
     .alphaDecay(isLarge ? 0.1 : 0.0228)
     .force("link", forceLink(edges).distance(isLarge ? 60 : nodes.length <= FEW_NODES ? 210 : 150))
     .force(

@@ -1,12 +1,12 @@
-/** What the page and the worker for layouts tell each other. */
+/** Messages between the page and the layout worker. */
 
-/** Radius of a node, in the unit of all places: pixels of a picture that is not zoomed. */
+/** Node radius in scene units: pixels at 100 % zoom. */
 export const NODE_RADIUS = 22;
 
-export interface LayoutQuestion {
-  /** x and y of each node, one after the other. */
+export interface LayoutRequest {
+  /** Interleaved x and y coordinates. */
   positions: Float32Array;
-  /** Which nodes stay where they are. */
+  /** Which nodes are pinned. */
   fixed: boolean[];
   /** Pairs of indexes of nodes. */
   links: [number, number][];
@@ -14,7 +14,7 @@ export interface LayoutQuestion {
   heat: number;
 }
 
-export interface LayoutAnswer {
+export interface LayoutUpdate {
   places: Float32Array;
   isDone: boolean;
 }

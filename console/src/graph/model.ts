@@ -1,4 +1,4 @@
-/** Nodes and relationships as a picture needs them. */
+/** The graph model for drawing. */
 
 export interface GraphNode {
   id: string;

@@ -4,7 +4,7 @@ import { arrowOf, curveOf, loopOf } from "./curve.ts";
 import type { SceneLine, SceneNode } from "./scene.ts";
 import { CAPTION_PIXELS, type PlacedText, TextPlacer, TYPE_PIXELS } from "./texts.ts";
 
-/** Which part of the scene is seen: the point in the middle of the canvas, and the pixels of one unit. */
+/** The viewport: its centre in the scene, and pixels per unit. */
 export interface Camera {
   x: number;
   y: number;
@@ -21,7 +21,7 @@ export interface Part {
 }
 
 const FONT = 'system-ui, -apple-system, "Segoe UI", "DejaVu Sans", sans-serif';
-/** Below this scale, texts would cover the nodes. */
+/** Below this scale, captions would cover the nodes. */
 const TEXT_SCALE_MIN = 0.3;
 const TYPE_SCALE_MIN = 0.6;
 /** Lines in one path. Longer paths take more time for the same lines. */
@@ -127,7 +127,7 @@ function paintNodes(context: CanvasRenderingContext2D, nodes: SceneNode[], ink: 
   context.stroke();
 }
 
-/** Writes texts with a rim in the colour of the ground, so that lines behind them do not disturb. */
+/** Outlines text in the background colour, to keep it legible over lines. */
 function write(context: CanvasRenderingContext2D, texts: PlacedText[], ink: Ink, colour: string): void {
   context.strokeStyle = ink.ground;
   context.fillStyle = colour;

@@ -1,9 +1,9 @@
-/** The panel beside a graph: what is in it and how it looks, or the properties of what was chosen. */
+/** The graph's side panel: an overview with style controls, or the properties of the selection. */
 import { useSignal } from "@preact/signals";
 import { asText } from "../answer/values.ts";
 import { colourOf } from "./colours.ts";
 import { captionOf, type GraphNode, type GraphRelationship } from "./model.ts";
-import type { Look } from "./scene.ts";
+import type { GraphStyle } from "./scene.ts";
 import { expand, type GraphState } from "./state.ts";
 
 const FOUND_MAX = 12;
@@ -61,7 +61,7 @@ function NodePanel({ state, node }: { state: GraphState; node: GraphNode }) {
             drawing?.setFixed(node.id, isFixed.value);
           }}
         >
-          {isFixed.value ? "Let move" : "Fix"}
+          {isFixed.value ? "Unpin" : "Pin"}
         </button>
         <button
           onClick={() => {
@@ -123,7 +123,7 @@ function Overview({ state }: { state: GraphState }) {
     state.version.value >= 0 ? [...(state.drawing.value?.scene.nodes.values() ?? [])].map(({ item }) => item) : [];
   const labels = labelsOf(nodes);
   const numbers = [...new Set(labels.flatMap((label) => label.numbers))].toSorted();
-  const setLook = (change: Partial<Look>) => (state.look.value = { ...look, ...change });
+  const setLook = (change: Partial<GraphStyle>) => (state.look.value = { ...look, ...change });
   return (
     <>
       <table class="legend">
@@ -175,7 +175,7 @@ function Overview({ state }: { state: GraphState }) {
         </select>
       </label>
       <FindNode state={state} nodes={nodes} />
-      <p class="quiet">Click a node for its properties. Double-click it for its neighbours. Drag it to fix it.</p>
+      <p class="quiet">Click a node for its properties. Double-click it for its neighbours. Drag it to pin it.</p>
     </>
   );
 }

@@ -1,14 +1,14 @@
-/** What a picture contains: nodes with their places and looks, and the lines between them. */
+/** The scene: positioned, styled nodes and their edges. */
 import { colourOf } from "./colours.ts";
 import { loopOf } from "./curve.ts";
 import { NODE_RADIUS } from "./layout_types.ts";
 import { captionOf, type GraphData, type GraphNode, type GraphRelationship } from "./model.ts";
 
-/** Distance between the middles of several lines that connect the same two nodes. */
+/** Spacing of parallel edges. */
 const BEND = 34;
 
-export interface Look {
-  /** The property under the nodes of a label. Labels that are not named here show the likeliest one. */
+export interface GraphStyle {
+  /** The caption property by label. Other labels get an automatic caption. */
   captions: Record<string, string>;
   /** What makes a node larger: nothing, its relationships, or a property. */
   size: "equal" | "relationships" | { property: string };
@@ -21,7 +21,7 @@ export interface SceneNode {
   radius: number;
   colour: string;
   caption: string;
-  /** Whether the layout leaves the node where it is. */
+  /** Whether the node is pinned. */
   isFixed: boolean;
   lines: SceneLine[];
 }
@@ -31,8 +31,8 @@ export interface SceneLine {
   from: SceneNode;
   to: SceneNode;
   /**
-   * How far the middle of the line is beside the straight one, to the left as seen from `from`. For a relationship
-   * of a node with itself: how much larger its circle is than the smallest.
+   * The offset of the midpoint from a straight line, to the left as seen from `from`. For a self-loop, how much larger
+   * it is than the smallest.
    */
   bend: number;
 }
@@ -48,7 +48,7 @@ export class Scene {
   readonly nodes = new Map<string, SceneNode>();
   readonly lines = new Map<string, SceneLine>();
 
-  /** Adds what is not there yet, and returns whether there was anything. New nodes start beside a neighbour. */
+  /** Adds the new entities, and returns whether there were any. New nodes start beside a neighbour. */
   add({ nodes, relationships }: GraphData): boolean {
     const added: SceneNode[] = [];
     for (const item of nodes) {
@@ -80,7 +80,7 @@ export class Scene {
     return added.length > 0 || this.lines.size > before;
   }
 
-  /** Spreads the lines between the same two nodes, in whichever direction they go. */
+  /** Spreads out parallel edges, regardless of direction. */
   #bendLines(): void {
     const pairs = Map.groupBy(this.lines.values(), ({ item: { start, end } }) =>
       start < end ? `${start} ${end}` : `${end} ${start}`,
@@ -105,7 +105,7 @@ export class Scene {
     this.nodes.delete(id);
   }
 
-  /** The rectangle around everything, without captions. */
+  /** The bounding box, without captions. */
   extent(): Extent {
     const extent = { left: Infinity, right: -Infinity, top: Infinity, bottom: -Infinity };
     const include = (x: number, y: number, radius: number) => {
@@ -123,8 +123,8 @@ export class Scene {
     return this.nodes.size > 0 ? extent : { left: 0, right: 1, top: 0, bottom: 1 };
   }
 
-  /** Gives all nodes their size and caption anew. */
-  restyle(look: Look): void {
+  /** Recomputes node sizes and captions. */
+  restyle(look: GraphStyle): void {
     const nodes = [...this.nodes.values()];
     const weights = nodes.map((node) => weightOf(node, look.size));
     const heaviest = weights.reduce((a, b) => Math.max(a, b), 1);
@@ -138,13 +138,13 @@ export class Scene {
 
 function placeBesideNeighbour(node: SceneNode, turn: number): void {
   const near = node.lines.map((line) => (line.from === node ? line.to : line.from)).find(({ x }) => !Number.isNaN(x));
-  // Angles that differ by the golden ratio never put two nodes on the same place.
+  // The golden angle keeps nodes from overlapping.
   const distance = near ? 60 : 12 * Math.sqrt(turn);
   node.x = (near?.x ?? 0) + distance * Math.cos(turn * 2.39996);
   node.y = (near?.y ?? 0) + distance * Math.sin(turn * 2.39996);
 }
 
-function weightOf({ item, lines }: SceneNode, size: Look["size"]): number {
+function weightOf({ item, lines }: SceneNode, size: GraphStyle["size"]): number {
   if (size === "equal") return 1;
   if (size === "relationships") return lines.length;
   const value = Number(item.properties[size.property]);

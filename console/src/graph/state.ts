@@ -1,18 +1,18 @@
-/** What the picture and the panel beside it share, and what brings more of the graph into it. */
+/** State shared by the graph and its panel, and the actions that expand the graph. */
 import type { Signal } from "@preact/signals";
 import { count } from "../answer/outcome.ts";
 import { asProblem } from "../server/errors.ts";
 import type { Drawing } from "./drawing.ts";
 import { fetchBetween, fetchNeighbours, fetchNodes } from "./fetch.ts";
 import type { GraphData, GraphNode, GraphRelationship } from "./model.ts";
-import type { Look } from "./scene.ts";
+import type { GraphStyle } from "./scene.ts";
 
-/** Up to so many nodes, relationships that the answer does not contain are added. */
+/** Up to this many nodes, the relationships between them are fetched too. */
 const COMPLETED_MAX = 1000;
 
 export interface GraphState {
   drawing: Signal<Drawing | undefined>;
-  look: Signal<Look>;
+  look: Signal<GraphStyle>;
   chosen: Signal<GraphNode | GraphRelationship | undefined>;
   /** Increases when nodes or relationships come or go. */
   version: Signal<number>;
@@ -29,14 +29,14 @@ export async function expand(state: GraphState, node: GraphNode): Promise<void> 
     drawing.add(await fetchBetween([...drawing.scene.nodes.keys()].slice(0, COMPLETED_MAX)));
     const added = drawing.scene.nodes.size - before;
     state.message.value =
-      added === 0 ? "All neighbours are there already." : `${count(added, "neighbour", "neighbours")} added.`;
+      added === 0 ? "All neighbours are already shown." : `${count(added, "neighbour", "neighbours")} added.`;
   } catch (error) {
     state.message.value = asProblem(error).message;
   }
   state.version.value += 1;
 }
 
-/** Adds the ends that relationships of the answer lack, or relationships if it has none. */
+/** Fetches missing end nodes, or the relationships if the result has none. */
 export async function complete(state: GraphState, { nodes, relationships }: GraphData): Promise<void> {
   const drawing = state.drawing.value;
   const known = new Set(nodes.map((node) => node.id));

@@ -1,12 +1,11 @@
 /**
- * Finds places for captions and for the types of relationships, so that no text covers a node or another text.
- * A caption is always nearer to its own node than to any other. A text for which there is no room is
- * left out. It appears when the user zooms in.
+ * Positions captions and relationship types without overlaps. A caption is always closest to its own node. Text that
+ * does not fit is hidden until the user zooms in.
  */
 import { curveOf, loopOf, type Point, pointOn, readableAngle } from "./curve.ts";
 import type { SceneLine, SceneNode } from "./scene.ts";
 
-/** A text with its middle in the scene. */
+/** A string and its centre in the scene. */
 export interface PlacedText extends Point {
   text: string;
   angle: number;
@@ -15,10 +14,10 @@ export interface PlacedText extends Point {
 export const CAPTION_PIXELS = 12;
 export const TYPE_PIXELS = 10;
 const CAPTIONS_MAX = 400;
-/** The least distance of a caption from other nodes, in heights of the text. From its own node it has about 0.3. */
+/** Minimum distance of a caption from other nodes, in text heights. It is about 0.3 from its own node. */
 const CAPTION_CLEARANCE = 0.6;
 const CELL_PIXELS = 3;
-/** Where on its line a type may stand, the best place first. */
+/** Candidate positions of a type along its line, best first. */
 const SHARES = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8];
 
 /** Keeps a grid of the cells that are in use. All lengths are in units of the scene. */
@@ -39,7 +38,7 @@ export class TextPlacer {
     }
   }
 
-  /** The cells under a rectangle that is turned around its middle. */
+  /** The cells under a rotated rectangle. */
   #cells({ x, y }: Point, angle: number, width: number, height: number): number[] {
     const [cos, sin, step] = [Math.cos(angle), Math.sin(angle), this.#cell];
     const cells = [];
@@ -52,7 +51,7 @@ export class TextPlacer {
     return cells;
   }
 
-  /** Takes the first of the places that is free, if there is one. */
+  /** Claims the first free position, if any. */
   #take(text: string, places: Iterable<Point>, angle: number, width: number, height: number): PlacedText[] {
     for (const place of places) {
       const cells = this.#cells(place, angle, width + 2 * this.#cell, height);
@@ -63,7 +62,7 @@ export class TextPlacer {
     return [];
   }
 
-  /** Whether a caption at this place is so near to another node that it could be taken for that node's. */
+  /** Whether a caption here could be mistaken for another node's. */
   #isAmbiguous(own: SceneNode, place: Point, width: number, height: number): boolean {
     return this.#nodes.some((node) => {
       const across = Math.max(0, Math.abs(node.x - place.x) - width / 2);
@@ -72,7 +71,7 @@ export class TextPlacer {
     });
   }
 
-  /** Tests one place after the other, because most captions take the first. */
+  /** Lazy, because most captions take the first position. */
   *#unambiguous(own: SceneNode, places: Point[], width: number, height: number): Iterable<Point> {
     for (const place of places) {
       if (!this.#isAmbiguous(own, place, width, height)) yield place;

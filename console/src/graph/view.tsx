@@ -1,4 +1,4 @@
-/** A graph with everything around it: the drawing, its buttons, and the panel beside it. */
+/** The graph view: drawing, buttons and side panel. */
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { count, duration } from "../answer/outcome.ts";
@@ -11,7 +11,7 @@ import { asPng, asSvg } from "./files.ts";
 import "./graph.css";
 import type { GraphData, GraphNode, GraphRelationship } from "./model.ts";
 import { Panel } from "./panel.tsx";
-import type { Look } from "./scene.ts";
+import type { GraphStyle } from "./scene.ts";
 import { complete, expand, type GraphState } from "./state.ts";
 
 async function savePicture(state: GraphState, kind: "svg" | "png"): Promise<void> {
@@ -26,7 +26,7 @@ export default function GraphView({ data }: { data: GraphData }) {
   const element = useRef<HTMLDivElement>(null);
   const state: GraphState = {
     drawing: useSignal<Drawing | undefined>(undefined),
-    look: useSignal<Look>({ captions: {}, size: "equal" }),
+    look: useSignal<GraphStyle>({ captions: {}, size: "equal" }),
     chosen: useSignal<GraphNode | GraphRelationship | undefined>(undefined),
     version: useSignal(0),
     message: useSignal(""),

@@ -1,6 +1,6 @@
-/** The small graph of the first steps: Ada Lovelace and the people around her. */
+/** The tutorial graph: Ada Lovelace and her circle. */
 
-/** Every node of the example has this value in `from`, so that it can be taken away without touching others. */
+/** Every node of the example has this value in `from`, so that it can be removed without touching others. */
 const MARK = "first steps";
 
 const PEOPLE: [string, number][] = [
@@ -97,7 +97,7 @@ export const LESSONS: Lesson[] = [
     title: "What is in the graph?",
     query: "MATCH (n) RETURN n LIMIT 100",
     explanation:
-      "MATCH looks for a pattern. Round brackets stand for a node, here for any. The console adds the relationships between the nodes.",
+      "MATCH looks for a pattern. Parentheses stand for a node; this pattern matches any node. The console adds the relationships between the nodes.",
   },
   {
     title: "Who was born before 1800?",
@@ -117,7 +117,7 @@ export const LESSONS: Lesson[] = [
     title: "How are two people connected?",
     query:
       "MATCH p = shortestPath((a:Person {name: 'Caroline Herschel'})-[*]-(b:Person {name: 'Ada Lovelace'}))\nRETURN p",
-    explanation: "The star stands for any number of steps. shortestPath() finds a way with as few of them as possible.",
+    explanation: "The star stands for any number of steps. shortestPath() finds a path with as few of them as possible.",
   },
   {
     title: "How does the database find this?",

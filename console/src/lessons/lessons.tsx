@@ -1,20 +1,20 @@
-/** The first steps: loads the example by one click, and explains five queries. */
+/** The tutorial: loads the example graph and explains five queries. */
 import { useSignal, useSignalEffect } from "@preact/signals";
-import { ask, database } from "../server/connection.ts";
+import { fetchRows, database } from "../server/connection.ts";
 import { asProblem } from "../server/errors.ts";
-import { forgetVocabulary } from "../cypher/vocabulary.ts";
+import { invalidateVocabulary } from "../cypher/vocabulary.ts";
 import { setText } from "../query/editor.tsx";
 import { runText } from "../query/start.ts";
 import { COUNT_EXAMPLE, createExample, LESSONS, type Lesson, REMOVE_EXAMPLE } from "./example.ts";
 
 export function Lessons() {
-  /** Undefined until the database has said it. A button that turned into another one would be clicked by mistake. */
+  /** Undefined until known, so that the button does not change under the pointer. */
   const isLoaded = useSignal<boolean | undefined>(undefined);
   const message = useSignal("");
   const opened = useSignal(-1);
   useSignalEffect(() => {
     if (!database.value) return;
-    void ask<{ nodes: bigint }>(COUNT_EXAMPLE).then(
+    void fetchRows<{ nodes: bigint }>(COUNT_EXAMPLE).then(
       ([row]) => (isLoaded.value = (row?.nodes ?? 0n) > 0n),
       () => (isLoaded.value = false),
     );
@@ -22,8 +22,8 @@ export function Lessons() {
   const change = async (statement: string, next: boolean) => {
     message.value = "";
     try {
-      await ask(statement);
-      forgetVocabulary();
+      await fetchRows(statement);
+      invalidateVocabulary();
       isLoaded.value = next;
       if (next) show(0);
     } catch (error) {

@@ -1,4 +1,4 @@
-/** What stands in the place of the answer before anything has run: the way to a graph of one's own. */
+/** The placeholder shown before the first query, with a template for creating a graph. */
 import { setText, text } from "../query/editor.tsx";
 
 const OWN_GRAPH = `// Put in names of your own, and click Run.
@@ -6,12 +6,12 @@ CREATE path = (:Person {name: 'Me'})-[:LIVES_IN]->(:Town {name: 'My town'})
 RETURN path`;
 
 export function OwnGraph() {
-  if (text.value.trim()) return <p class="answer-line quiet">Click Run, and the answer appears here.</p>;
+  if (text.value.trim()) return <p class="answer-line quiet">Click Run to see the result.</p>;
   return (
     <div class="answer-line">
-      <p>Answers appear here. If a query returns nodes, the answer is a picture.</p>
+      <p>Results appear here. If a query returns nodes, they are drawn as a graph.</p>
       <p>
-        <button onClick={() => setText(OWN_GRAPH)}>Begin a graph of your own</button>
+        <button onClick={() => setText(OWN_GRAPH)}>Create your own graph</button>
       </p>
     </div>
   );

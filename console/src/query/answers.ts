@@ -1,47 +1,47 @@
-/** Runs statements, and holds their answers. */
+/** Runs statements and stores their results. */
 import { signal } from "@preact/signals";
 import type { ResultSummary } from "neo4j-driver-lite";
 import { splitStatements } from "../cypher/statements.ts";
-import { forgetVocabulary } from "../cypher/vocabulary.ts";
-import { ask, database, metadataFor, moment, openSession } from "../server/connection.ts";
+import { invalidateVocabulary } from "../cypher/vocabulary.ts";
+import { fetchRows, database, metadataFor, moment, openSession } from "../server/connection.ts";
 import { asProblem, type Problem } from "../server/errors.ts";
-import { remember } from "./history.ts";
+import { addToHistory } from "./history.ts";
 import { parameters } from "./parameters.ts";
 
-/** Rows that are fetched. The rest of a longer answer stays on the server. */
+/** Maximum number of rows fetched. */
 export const ROWS_MAX = 25_000;
 
-export interface Answer {
-  /** Unique in this page. Running transactions carry it, so that they can be ended. */
+export interface StatementResult {
+  /** Unique in this page. Sent as transaction metadata, for cancellation. */
   key: string;
   statement: string;
-  /** Where the statement stands in the editor. */
+  /** The statement's offset in the editor. */
   from: number;
-  /** The moment of the past that the statement reads, if any. */
+  /** The time-travel target, if any. */
   asOf: string | undefined;
   state: "running" | "done" | "failed";
   columns: string[];
   rows: unknown[][];
-  isCut: boolean;
+  isTruncated: boolean;
   elapsedMs: number;
   summary?: ResultSummary;
   problem?: Problem;
 }
 
-export const answers = signal<Answer[]>([]);
+export const answers = signal<StatementResult[]>([]);
 export const chosen = signal(0);
 
 export function isRunning(): boolean {
   return answers.value.some((answer) => answer.state === "running");
 }
 
-function begin(statement: string, from: number): Answer {
+function begin(statement: string, from: number): StatementResult {
   const key = `${Date.now()}-${Math.random()}`;
   const asOf = moment.value;
-  return { key, statement, from, asOf, state: "running", columns: [], rows: [], isCut: false, elapsedMs: 0 };
+  return { key, statement, from, asOf, state: "running", columns: [], rows: [], isTruncated: false, elapsedMs: 0 };
 }
 
-/** Chooses the moment that statements read. The answers go, because they show another one. */
+/** Sets the time-travel target, and clears the outdated results. */
 export function readAsOf(asOf: string | undefined): void {
   if (isRunning() || asOf === moment.value) return;
   moment.value = asOf;
@@ -49,29 +49,29 @@ export function readAsOf(asOf: string | undefined): void {
   chosen.value = 0;
 }
 
-/** Shows why a text was not run. */
-export function refuse(text: string, message: string): void {
+/** Shows why a script was not run. */
+export function showError(text: string, message: string): void {
   answers.value = [{ ...begin(text, 0), state: "failed", problem: { code: "", message } }];
   chosen.value = 0;
 }
 
-/** Runs all statements of a text, one after the other, up to the first that fails. */
+/** Runs a script, stopping at the first failure. */
 export async function run(text: string): Promise<void> {
   if (isRunning()) return;
   answers.value = [];
   chosen.value = 0;
-  remember(text);
+  addToHistory(text);
   for (const { text: statement, from } of splitStatements(text)) {
     const started = begin(statement, from);
     answers.value = [...answers.value, started];
     chosen.value = answers.value.length - 1;
-    const ended = await fetchAnswer(started);
+    const ended = await fetchResult(started);
     answers.value = answers.value.map((answer) => (answer.key === started.key ? ended : answer));
     if (ended.state === "failed") return;
   }
 }
 
-async function fetchAnswer(answer: Answer): Promise<Answer> {
+async function fetchResult(answer: StatementResult): Promise<StatementResult> {
   const session = openSession(database.value, answer.asOf);
   const start = performance.now();
   const ended = { ...answer, rows: [] as unknown[][] };
@@ -83,12 +83,12 @@ async function fetchAnswer(answer: Answer): Promise<Answer> {
       ended.rows.push([...record.values()]);
       if (ended.rows.length > ROWS_MAX) {
         ended.rows.pop();
-        ended.isCut = true;
+        ended.isTruncated = true;
         break;
       }
     }
     ended.summary = await result.summary();
-    if (ended.summary.counters.containsUpdates()) forgetVocabulary();
+    if (ended.summary.counters.containsUpdates()) invalidateVocabulary();
     ended.state = "done";
   } catch (error) {
     ended.problem = asProblem(error);
@@ -100,15 +100,15 @@ async function fetchAnswer(answer: Answer): Promise<Answer> {
   return ended;
 }
 
-/** Ends the running statement on the server. */
+/** Terminates the running statement on the server. */
 export async function stop(): Promise<void> {
   const running = answers.value.find((answer) => answer.state === "running");
   if (!running) return;
-  const found = await ask<{ transactionId: string; metaData: { console?: string } }>(
+  const found = await fetchRows<{ transactionId: string; metaData: { console?: string } }>(
     "SHOW TRANSACTIONS YIELD transactionId, metaData",
     {},
     database.value,
   );
   const ids = found.filter((row) => row.metaData.console === running.key).map((row) => row.transactionId);
-  if (ids.length > 0) await ask("TERMINATE TRANSACTIONS $ids", { ids });
+  if (ids.length > 0) await fetchRows("TERMINATE TRANSACTIONS $ids", { ids });
 }

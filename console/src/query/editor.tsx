@@ -9,17 +9,17 @@ import { effect, signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { cypherCompletion } from "../cypher/completion.ts";
 import { cypherHighlighting } from "../cypher/highlight.ts";
-import { cypherMistakes, underline } from "../cypher/mistakes.ts";
+import { cypherLinter, underline } from "../cypher/mistakes.ts";
 import { isDark } from "../ui/theme.ts";
-import { kept } from "../ui/kept.ts";
-import type { Answer } from "./answers.ts";
+import { persisted } from "../ui/kept.ts";
+import type { StatementResult } from "./answers.ts";
 import { mayBeSecret } from "./history.ts";
 
-const keptText = kept("text", "");
-/** What stands in the editor. To replace it, use {@link setText}. */
-export const text = signal(keptText.value);
+const persistedText = persisted("text", "");
+/** The editor's content. To replace it, use {@link setText}. */
+export const text = signal(persistedText.value);
 effect(() => {
-  if (!mayBeSecret(text.value)) keptText.value = text.value;
+  if (!mayBeSecret(text.value)) persistedText.value = text.value;
 });
 const view = signal<EditorView | undefined>(undefined);
 
@@ -32,7 +32,7 @@ export function setText(next: string): void {
 }
 
 /** Underlines the place at which a statement failed. */
-export function showMistake({ statement, from, problem }: Answer): void {
+export function underlineError({ statement, from, problem }: StatementResult): void {
   const open = view.value;
   if (!open || problem?.offset === undefined) return;
   const mark = underline({ text: statement, from, to: from + statement.length }, problem, problem.offset);
@@ -92,7 +92,7 @@ export function Editor({ onRun }: { onRun: () => void }) {
           darkness.of([]),
           cypherHighlighting,
           cypherCompletion,
-          cypherMistakes,
+          cypherLinter,
           EditorView.updateListener.of((update) => {
             if (update.docChanged) text.value = update.state.doc.toString();
           }),

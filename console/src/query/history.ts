@@ -1,5 +1,5 @@
-/** What was run before, and what somebody gave a name to. */
-import { kept } from "../ui/kept.ts";
+/** Query history and saved queries. */
+import { persisted } from "../ui/kept.ts";
 
 const HISTORY_MAX = 100;
 
@@ -8,10 +8,10 @@ export interface SavedQuery {
   text: string;
 }
 
-export const history = kept<string[]>("history", []);
-export const saved = kept<SavedQuery[]>("saved", []);
+export const history = persisted<string[]>("history", []);
+export const saved = persisted<SavedQuery[]>("saved", []);
 
-/** The patterns of `samyama/cypher/passwords.py`, which allow for typing mistakes, and any mention of a password. */
+/** The patterns of `samyama/_cypher/passwords.py`, which tolerate typos, and any mention of a password. */
 const SIGNS = [
   /\b(?:CREATE|REPLACE|ALTER|ALTER\s+CURRENT)\s+USER\b(?!\s*=|\s+ON\s+DBMS)/i,
   /\bSET\s+(?:\w+\s+)?p[adorsw]{5,8}\b(?!\s*[.:]|\s+ON\s+DBMS)/i,
@@ -20,12 +20,12 @@ const SIGNS = [
   /passw|=>|^\s*:param/im,
 ];
 
-/** Whether a password may stand in the text. The browser does not keep such texts. */
+/** Whether the text may contain a password, and so must not be stored. */
 export function mayBeSecret(text: string): boolean {
   return SIGNS.some((sign) => sign.test(text));
 }
 
-export function remember(text: string): void {
+export function addToHistory(text: string): void {
   const trimmed = text.trim();
   if (!trimmed || mayBeSecret(trimmed)) return;
   history.value = [trimmed, ...history.value.filter((old) => old !== trimmed)].slice(0, HISTORY_MAX);

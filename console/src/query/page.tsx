@@ -1,13 +1,13 @@
-/** The page on which statements are written and answered. */
+/** The query page. */
 import { useEffect } from "preact/hooks";
-import { AnswerView } from "../answer/answer.tsx";
+import { ResultView } from "../answer/answer.tsx";
 import { OwnGraph } from "../lessons/own_graph.tsx";
 import { database } from "../server/connection.ts";
 import { place } from "../ui/place.ts";
 import { answers, chosen, isRunning, stop } from "./answers.ts";
 import { Editor, setText, text } from "./editor.tsx";
 import { mayBeSecret, save } from "./history.ts";
-import { MomentNotice } from "./past.tsx";
+import { TimeTravelNotice } from "./past.tsx";
 import "./query.css";
 import { Sidebar } from "./sidebar.tsx";
 import { runText } from "./start.ts";
@@ -15,7 +15,7 @@ import { runText } from "./start.ts";
 const COMMAND_KEY = /Mac|iPhone|iPad/.test(navigator.userAgent) ? "⌘" : "Ctrl";
 
 function saveText(): void {
-  if (mayBeSecret(text.value)) return alert("A text that may contain a password is not saved.");
+  if (mayBeSecret(text.value)) return alert("Queries that may contain a password are not saved.");
   const name = prompt("Name of the query", text.value.split("\n")[0]?.slice(0, 60));
   if (name?.trim()) save(name.trim(), text.value);
 }
@@ -50,7 +50,7 @@ export default function QueryPage() {
     <main class="query">
       <h1 class="unseen">Query</h1>
       <Sidebar />
-      <section class="work" aria-label="Editor and answer">
+      <section class="work" aria-label="Editor and result">
         <Editor onRun={() => void runText()} />
         <div class="row actions">
           {isRunning() ? (
@@ -71,10 +71,10 @@ export default function QueryPage() {
             Save
           </button>
           <span class="quiet hint">{COMMAND_KEY}+Enter runs, Ctrl+Space completes</span>
-          <MomentNotice />
+          <TimeTravelNotice />
         </div>
         <Statements />
-        {answer ? <AnswerView key={answer.key} answer={answer} /> : <OwnGraph />}
+        {answer ? <ResultView key={answer.key} answer={answer} /> : <OwnGraph />}
       </section>
     </main>
   );

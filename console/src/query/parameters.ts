@@ -1,14 +1,14 @@
 /** The parameters that statements use as `$name`. They are typed as a map in Cypher, so that dates and points work too. */
 import { signal } from "@preact/signals";
-import { ask } from "../server/connection.ts";
+import { fetchRows } from "../server/connection.ts";
 import { asProblem } from "../server/errors.ts";
 
-/** The browser does not keep it, because any parameter may be a password. */
+/** Not persisted, because any parameter may be a password. */
 export const parametersText = signal("{}");
 export const parameters = signal<Record<string, unknown>>({});
 export const parametersProblem = signal("");
 
-/** Lets the server compute the map. Keeps the old parameters if the text is wrong. */
+/** Evaluates the map on the server. Keeps the old parameters on error. */
 export async function readParameters(): Promise<void> {
   const text = parametersText.value.trim();
   if (text === "" || text === "{}") {
@@ -17,10 +17,10 @@ export async function readParameters(): Promise<void> {
     return;
   }
   try {
-    const rows = await ask<{ map: unknown }>(`RETURN ${text} AS map`);
+    const rows = await fetchRows<{ map: unknown }>(`RETURN ${text} AS map`);
     const map = rows[0]?.map;
     if (typeof map !== "object" || map === null || Array.isArray(map))
-      throw new Error("Write a map, such as {name: 'Ada'}.");
+      throw new Error("Expected a map, such as {name: 'Ada'}.");
     parameters.value = map as Record<string, unknown>;
     parametersProblem.value = "";
   } catch (error) {

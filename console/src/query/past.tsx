@@ -1,7 +1,7 @@
 /** Lists the newest transactions of the database, and lets the user read the graph as it was before one of them. */
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import { ask, database, moment } from "../server/connection.ts";
+import { fetchRows, database, moment } from "../server/connection.ts";
 import { asProblem } from "../server/errors.ts";
 import { answers, isRunning, readAsOf } from "./answers.ts";
 import { setText } from "./editor.tsx";
@@ -48,14 +48,14 @@ function Row({ txId, atMillis, executingUser, ...counts }: Transaction) {
           Show changes
         </button>
         <button disabled={isRunning()} onClick={() => readAsOf(String(txId - 1n))}>
-          Read before it
+          View before
         </button>
       </div>
     </li>
   );
 }
 
-export function Past() {
+export function TimeTravel() {
   const transactions = useSignal<Transaction[]>([]);
   const problem = useSignal<string | undefined>(undefined);
   useEffect(() => {
@@ -63,7 +63,7 @@ export function Past() {
     const show = (rows: Transaction[], message?: string) => {
       if (isCurrent) [transactions.value, problem.value] = [rows, message];
     };
-    if (isCurrent) void ask<Transaction>(NEWEST).then(show, (error) => show([], asProblem(error).message));
+    if (isCurrent) void fetchRows<Transaction>(NEWEST).then(show, (error) => show([], asProblem(error).message));
     return () => void (isCurrent = false);
   }, [database.value, answers.value]);
   return (
@@ -87,8 +87,8 @@ export function Past() {
   );
 }
 
-/** Says beside the button that runs statements that they read the past. */
-export function MomentNotice() {
+/** Indicates next to the Run button that time travel is active. */
+export function TimeTravelNotice() {
   if (moment.value === undefined) return null;
   return (
     <span class="row push" role="status">

@@ -1,14 +1,14 @@
-/** What stands beside the editor: the first steps, saved queries, the history, the past and the parameters. */
+/** The sidebar: tutorial, saved queries, history, time travel and parameters. */
 import type { ComponentChildren } from "preact";
 import { Lessons } from "../lessons/lessons.tsx";
-import { kept } from "../ui/kept.ts";
+import { persisted } from "../ui/kept.ts";
 import { setText } from "./editor.tsx";
 import { history, saved } from "./history.ts";
 import { parametersProblem, parametersText, readParameters } from "./parameters.ts";
-import { Past } from "./past.tsx";
+import { TimeTravel } from "./past.tsx";
 
 /** Which sections are open. */
-const open = kept<Record<string, boolean>>("sections", { "First steps": true });
+const open = persisted<Record<string, boolean>>("sections", { "First steps": true });
 
 function Section({ title, children }: { title: string; children: ComponentChildren }) {
   return (
@@ -26,7 +26,7 @@ function Section({ title, children }: { title: string; children: ComponentChildr
 }
 
 function Saved() {
-  if (saved.value.length === 0) return <p class="quiet">The button “Save” above the answer gives a query a name.</p>;
+  if (saved.value.length === 0) return <p class="quiet">Click “Save” to add the current query here.</p>;
   return (
     <ul>
       {saved.value.map(({ name, text }) => (
@@ -100,7 +100,7 @@ export function Sidebar() {
       <Section title="History">
         <History />
       </Section>
-      <Section title="The past">{open.value["The past"] && <Past />}</Section>
+      <Section title="Time travel">{open.value["Time travel"] && <TimeTravel />}</Section>
       <Section title="Parameters">
         <Parameters />
       </Section>

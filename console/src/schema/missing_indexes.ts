@@ -1,13 +1,10 @@
 /**
- * Finds indexes that would help the statements of late.
- *
- * The server plans each statement again without running it. Where a plan looks at all nodes of a label and then
- * compares a property, an index on this property would find them at once.
+ * Suggests indexes for recent statements, by searching their plans for a label scan followed by a property filter.
  */
 import type { Plan } from "neo4j-driver-lite";
 import { history } from "../query/history.ts";
 import { parameters } from "../query/parameters.ts";
-import { ask, openSession } from "../server/connection.ts";
+import { fetchRows, openSession } from "../server/connection.ts";
 import { splitStatements } from "../cypher/statements.ts";
 import type { Schema } from "./read.ts";
 
@@ -27,7 +24,7 @@ export async function findMissingIndexes(schema: Schema): Promise<MissingIndex[]
   const large = new Set(schema.labels.filter(({ nodes }) => nodes >= NODES_MIN).map(({ name }) => name));
   const found = new Map<string, MissingIndex>();
   if (large.size === 0) return [];
-  for (const statement of await statementsOfLate()) {
+  for (const statement of await recentStatements()) {
     for (const { label, key } of await scannedKeys(statement)) {
       if (!large.has(label)) continue;
       const entry = found.get(`${label} ${key}`) ?? { label, key, example: statement, statements: 0 };
@@ -37,9 +34,9 @@ export async function findMissingIndexes(schema: Schema): Promise<MissingIndex[]
   return [...found.values()].toSorted((a, b) => b.statements - a.statements);
 }
 
-/** What this browser ran, and what the node found slow, if the user may see that. */
-async function statementsOfLate(): Promise<string[]> {
-  const slow = await ask<{ query: string }>("CALL samyama.slowStatements() YIELD query").catch(() => []);
+/** This browser's history, and the node's slow statements if the user may see them. */
+async function recentStatements(): Promise<string[]> {
+  const slow = await fetchRows<{ query: string }>("CALL samyama.slowStatements() YIELD query").catch(() => []);
   const own = history.value.flatMap((text) => splitStatements(text).map((statement) => statement.text));
   return [...new Set([...slow.map((row) => row.query), ...own])].slice(0, STATEMENTS_MAX);
 }

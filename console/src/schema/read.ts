@@ -2,7 +2,7 @@
 import { quoteName } from "../cypher/names.ts";
 import { collectGraph } from "../graph/collect.ts";
 import type { GraphData } from "../graph/model.ts";
-import { ask } from "../server/connection.ts";
+import { fetchRows } from "../server/connection.ts";
 
 export interface IndexRow {
   name: string;
@@ -27,12 +27,12 @@ export interface Schema {
 
 export async function readSchema(): Promise<Schema> {
   const [[schema], indexes] = await Promise.all([
-    ask<{ nodes: unknown[]; relationships: unknown[] }>("CALL db.schema.visualization()"),
-    ask<IndexRow>("SHOW INDEXES YIELD name, type, entityType, labelsOrTypes, properties, owningConstraint"),
+    fetchRows<{ nodes: unknown[]; relationships: unknown[] }>("CALL db.schema.visualization()"),
+    fetchRows<IndexRow>("SHOW INDEXES YIELD name, type, entityType, labelsOrTypes, properties, owningConstraint"),
   ]);
   const found = collectGraph([schema?.nodes ?? [], schema?.relationships ?? []]);
   const labels = new Map(found.nodes.map((node) => [node.id, quoteName(node.labels[0] ?? "")]));
-  // The schema graph has no counts for a user from whom something is hidden.
+  // The schema graph has no counts for a restricted user.
   for (const { id, properties } of found.nodes) {
     properties.count ??= await countMatches(`(:${labels.get(id)})`);
   }
@@ -51,11 +51,11 @@ export async function readSchema(): Promise<Schema> {
 }
 
 async function countMatches(pattern: string): Promise<unknown> {
-  const [row] = await ask<{ count: unknown }>(`MATCH ${pattern} RETURN count(*) AS count`);
+  const [row] = await fetchRows<{ count: unknown }>(`MATCH ${pattern} RETURN count(*) AS count`);
   return row?.count;
 }
 
-/** Writes the number of nodes below each label, and that of relationships behind each type. */
+/** Adds counts to the labels and relationship types. */
 function withCounts({ nodes, relationships }: GraphData): GraphData {
   const counted = (name: string, count: unknown) => `${name} (${Number(count).toLocaleString("en")})`;
   return {

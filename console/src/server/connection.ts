@@ -1,7 +1,5 @@
 /**
- * The connection of this page to the node that it came from.
- *
- * The password is kept in the memory of the page only, so a reload asks for it again.
+ * The connection to the node that served this page. The password is only held in memory, so a reload prompts again.
  */
 import { signal } from "@preact/signals";
 import neo4j, { type AuthToken, type Driver, type Session } from "neo4j-driver-lite";
@@ -15,12 +13,12 @@ export interface Login {
 export interface Connection {
   settings: NodeSettings;
   driver: Driver;
-  /** Undefined if the node asks nobody to sign in. */
+  /** Undefined if authentication is off. */
   login?: Login;
 }
 
 export const connection = signal<Connection | undefined>(undefined);
-/** The database in which statements run. Undefined until the server has said which is the user's home. */
+/** The selected database. Undefined until the user's home database is known. */
 export const database = signal<string | undefined>(undefined);
 
 /** The transaction number or the time as of which statements read. Undefined for the present. */
@@ -41,7 +39,7 @@ export function openDriver(hostAndPort: string, login: Login | undefined): Drive
   });
 }
 
-/** Connects, and checks that the node accepts the login. It refuses this statement while a new password is due. */
+/** Connects and verifies the login. The node rejects this statement if a password change is required. */
 export async function signIn(settings: NodeSettings, login?: Login): Promise<void> {
   const driver = openDriver(settings.bolt, login);
   try {
@@ -53,27 +51,27 @@ export async function signIn(settings: NodeSettings, login?: Login): Promise<voi
   connection.value = login ? { settings, driver, login } : { settings, driver };
 }
 
-/** Signs out, and loads the page anew, so that the next user finds nothing of this one. */
+/** Signs out and reloads the page, to clear this user's state. */
 export async function signOut(): Promise<void> {
   await connection.value?.driver.close().catch(() => undefined);
   location.reload();
 }
 
-/** Opens a session. One for a moment of the past can only read. */
+/** Opens a session, which is read-only during time travel. */
 export function openSession(where = database.value, asOf?: string): Session {
   const open = connection.value;
-  if (!open) throw new Error("Nobody is signed in.");
+  if (!open) throw new Error("Not signed in.");
   const defaultAccessMode = asOf === undefined ? neo4j.session.WRITE : neo4j.session.READ;
   return open.driver.session({ ...(where !== undefined && { database: where }), defaultAccessMode });
 }
 
-/** The transaction metadata that asks for a moment of the past. */
+/** The transaction metadata for time travel. */
 export function metadataFor(asOf: string | undefined): Record<string, string> {
   return asOf === undefined ? {} : { "samyama.as_of": asOf };
 }
 
-/** Runs a statement whose answer is small, and returns its rows as objects. */
-export async function ask<Row extends object>(
+/** Runs a statement with a small result, and returns its rows as objects. */
+export async function fetchRows<Row extends object>(
   statement: string,
   parameters: Record<string, unknown> = {},
   where = database.value,

@@ -1,6 +1,6 @@
-/** Which databases there are, and which node leads each. */
+/** The list of databases and their leaders. */
 import { effect, signal } from "@preact/signals";
-import { ask, connection, database } from "./connection.ts";
+import { fetchRows, connection, database } from "./connection.ts";
 import { asProblem, isUnreachable } from "./errors.ts";
 
 export interface DatabaseOnNode {
@@ -8,7 +8,7 @@ export interface DatabaseOnNode {
   type: string;
   address: string | null;
   serverID: bigint | string | null;
-  /** "leader", "follower", ... in the words of SHOW DATABASES */
+  /** "leader", "follower", ... as in SHOW DATABASES */
   role: string | null;
   writer: boolean;
   requestedStatus: string;
@@ -18,12 +18,12 @@ export interface DatabaseOnNode {
 }
 
 export const databases = signal<DatabaseOnNode[]>([]);
-/** Whether the node of this page could not be reached when it was asked last. */
-const isSilent = signal(false);
+/** Whether this page's node was unreachable at the last poll. */
+const isNodeUnreachable = signal(false);
 
 export async function readDatabases(): Promise<void> {
-  databases.value = await ask<DatabaseOnNode>("SHOW DATABASES YIELD *", {}, "system");
-  isSilent.value = false;
+  databases.value = await fetchRows<DatabaseOnNode>("SHOW DATABASES YIELD *", {}, "system");
+  isNodeUnreachable.value = false;
   database.value ??= await firstUsable(databases.value);
 }
 
@@ -31,7 +31,7 @@ export async function readDatabases(): Promise<void> {
 async function firstUsable(rows: DatabaseOnNode[]): Promise<string> {
   const running = rows.filter((row) => row.type !== "system" && row.requestedStatus === "online");
   for (const name of new Set(running.toSorted((a, b) => Number(b.home) - Number(a.home)).map((row) => row.name))) {
-    const problem = await ask("RETURN 1", {}, name).then(() => undefined, asProblem);
+    const problem = await fetchRows("RETURN 1", {}, name).then(() => undefined, asProblem);
     if (!problem?.code.endsWith("Forbidden")) return name;
   }
   return "system";
@@ -43,20 +43,20 @@ effect(() => {
   if (!connection.value) return undefined;
   const read = () =>
     void readDatabases().catch((error: unknown) => {
-      isSilent.value = isUnreachable(asProblem(error));
+      isNodeUnreachable.value = isUnreachable(asProblem(error));
     });
   read();
   const timer = setInterval(() => document.hidden || read(), REFRESH_MS);
   return () => clearInterval(timer);
 });
 
-/** Says in a few words who leads the chosen database. */
+/** Describes the leader of the selected database. */
 export function leadership(rows: DatabaseOnNode[], name: string | undefined): string {
   const here = connection.value?.settings.node;
-  if (isSilent.value) return `this node (${here}) does not answer`;
+  if (isNodeUnreachable.value) return `this node (${here}) is unreachable`;
   if (rows.length === 0 || name === undefined) return "";
   // A composite database has no data of its own, and so no leader.
-  if (rows.some((row) => row.name === name && row.type === "composite")) return "composed of others";
+  if (rows.some((row) => row.name === name && row.type === "composite")) return "composite database";
   if (rows.some((row) => row.name === name && row.requestedStatus === "offline")) return "stopped";
   const leader = rows.find((row) => row.name === name && row.writer);
   if (!leader) return "no leader at the moment";

@@ -1,8 +1,8 @@
-/** An error of the server or of the connection, in the form in which the console shows it. */
+/** Normalizes server and connection errors for display. */
 export interface Problem {
   code: string;
   message: string;
-  /** Where in the statement the error is, as an offset in characters, if the server says so. */
+  /** The character offset of the error in the statement, if reported. */
   offset?: number;
 }
 
@@ -26,7 +26,7 @@ function offsetInText(message: string): number | undefined {
   return found ? Number(found[1]) : undefined;
 }
 
-/** Whether the error means that the node does not answer, rather than that it refuses. */
+/** Whether the error is a connection failure rather than a rejection. */
 export function isUnreachable(problem: Problem): boolean {
   return problem.code === "ServiceUnavailable" || problem.code === "SessionExpired";
 }

@@ -1,4 +1,4 @@
-/** What the node says about itself before anybody has signed in. */
+/** The node settings that are available before login. */
 export interface NodeSettings {
   version: string;
   /** The id of the node in its cluster. */
@@ -11,11 +11,11 @@ export interface NodeSettings {
 
 export async function readSettings(): Promise<NodeSettings> {
   const answer = await fetch("settings.json");
-  if (!answer.ok) throw new Error(`The node answered ${answer.status} to settings.json.`);
+  if (!answer.ok) throw new Error(`The node returned ${answer.status} for settings.json.`);
   return (await answer.json()) as NodeSettings;
 }
 
-/** The address of a node for the driver. A page that came encrypted may only open encrypted connections. */
+/** The driver URI of a node. An HTTPS page may only open encrypted connections. */
 export function boltAddress(hostAndPort: string): string {
   return `${location.protocol === "https:" ? "bolt+s" : "bolt"}://${hostAndPort}`;
 }

@@ -1,4 +1,4 @@
-/** Gives the user a file that this page made. */
+/** Downloads a generated file. */
 export function download(name: string, content: Blob | string, type = "text/plain"): void {
   const blob = typeof content === "string" ? new Blob([content], { type }) : content;
   const address = URL.createObjectURL(blob);

@@ -1,14 +1,14 @@
-/** Signals whose values this browser keeps. */
+/** Signals that are persisted in browser storage. */
 import { type Signal, effect, signal } from "@preact/signals";
 
-export function kept<T>(name: string, initial: T): Signal<T> {
+export function persisted<T>(name: string, initial: T): Signal<T> {
   const key = `samyama.${name}`;
   const value = signal<T>(read(key) ?? initial);
   effect(() => {
     try {
       localStorage.setItem(key, JSON.stringify(value.value));
     } catch {
-      // A browser may refuse to keep anything. The value is then lost at a reload.
+      // Storage may be disabled. The value is then lost on reload.
     }
   });
   return value;

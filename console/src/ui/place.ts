@@ -1,25 +1,25 @@
-/** Which page is open: the part of the address after `#`. */
+/** Routing, based on the URL fragment. */
 import { signal } from "@preact/signals";
 
 export type Page = "query" | "schema" | "cluster";
 
-export interface Place {
+export interface Route {
   page: Page;
-  /** A statement that a link brought. It is shown, and never run by itself, because anybody can send a link. */
+  /** A statement from a link. It never runs automatically, because links are untrusted. */
   query?: string;
   database?: string;
 }
 
-function readPlace(): Place {
+function readRoute(): Route {
   const hash = location.hash.slice(1);
   if (hash === "schema" || hash === "cluster") return { page: hash };
   const words = new URLSearchParams(hash);
-  const place: Place = { page: "query" };
+  const place: Route = { page: "query" };
   const [query, database] = [words.get("query"), words.get("database")];
   if (query) place.query = query;
   if (database) place.database = database;
   return place;
 }
 
-export const place = signal(readPlace());
-addEventListener("hashchange", () => (place.value = readPlace()));
+export const place = signal(readRoute());
+addEventListener("hashchange", () => (place.value = readRoute()));

@@ -1,6 +1,6 @@
-/** Light or dark: as the system has it, or as the user chose. */
+/** The light or dark theme, from the system or the user's choice. */
 import { computed, effect, signal } from "@preact/signals";
-import { kept } from "./kept.ts";
+import { persisted } from "./kept.ts";
 
 export type Theme = "system" | "light" | "dark";
 
@@ -8,7 +8,7 @@ const query = matchMedia("(prefers-color-scheme: dark)");
 const systemIsDark = signal(query.matches);
 query.addEventListener("change", () => (systemIsDark.value = query.matches));
 
-export const theme = kept<Theme>("theme", "system");
+export const theme = persisted<Theme>("theme", "system");
 export const isDark = computed(() => (theme.value === "system" ? systemIsDark.value : theme.value === "dark"));
 
 effect(() => {

@@ -4,5 +4,5 @@ description: A cluster of Samyama, a graph database that stays up, answers corre
 type: application
 version: 0.1.0
 appVersion: "0.1.0"
-# StatefulSets whose first pod has the number 1.
+# Required for StatefulSet ordinals that start at 1.
 kubeVersion: ">=1.27.0-0"

@@ -1,9 +1,9 @@
-# Every value of the chart. docs/operations/kubernetes.md explains how to install, to grow and to repair a cluster.
+# Chart values. docs/operations/kubernetes.md explains how to install, scale and repair a cluster.
 
 image:
-  # The image has to be built and pushed to a registry of yours: docs/operations/containers.md.
+  # Build the image and push it to your registry: docs/operations/containers.md.
   repository: samyama
-  # Empty: the version of the program that belongs to this chart.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
   # Names of secrets with the credentials of the registry, for example [{name: registry}].
@@ -14,8 +14,8 @@ replicas: 3
 # How many of them form the cluster at its first start: 1, 3, 5 or 7. Never change this later. Further pods wait until
 # they are added with `samyama cluster add`.
 firstMembers: 3
-# New ids for pods that have lost their disks, because an id is used only once. {"2": 4} means that pod samyama-2 is
-# node 4 from now on. It waits until `samyama cluster replace` gives it the place of node 2.
+# New ids for pods that have lost their disks, because ids cannot be reused. {"2": 4} means that pod samyama-2 is node 4
+# from now on. It waits until `samyama cluster replace` substitutes it for node 2.
 newIds: {}
 # The cluster's id, `cluster_id` in /status. Pods that join the cluster later need it: those above firstMembers, and
 # those in newIds.
@@ -27,36 +27,36 @@ clusterId: ""
 #     [limits]
 #     connections_max = 2000
 settings: ""
-# Further arguments of `samyama server`, and environment variables in the notation of Kubernetes.
+# Extra arguments for `samyama server`, and environment variables in Kubernetes syntax.
 arguments: []
 environment: []
 
-# The name of a Secret that you create. Its key `password` is the first password of the user neo4j, and its key `secret`
-# is what the nodes recognise each other by. `head -c 32 /dev/urandom | base64` makes one.
+# The name of a Secret that you create. Its key `password` is the initial password of the user neo4j, and its key
+# `secret` authenticates the nodes to each other. `head -c 32 /dev/urandom | base64` generates one.
 secret: samyama
-# The name of a Secret of the type kubernetes.io/tls, with a certificate for the name of the service and for those of all
-# pods. Empty: passwords and data are not encrypted on their way.
+# The name of a Secret of the type kubernetes.io/tls, with a certificate for the service name and all pod names. Empty:
+# passwords and data are not encrypted in transit.
 tlsSecret: ""
 # With tlsSecret: `required`, or `optional` while you switch TLS on and some clients do not use it yet.
 tlsClients: required
-# required: the nodes use TLS with each other, too. The Secret then needs the authority that has signed the certificate,
-# with the key ca.crt, as cert-manager writes it. To switch it on in a running cluster, set it to optional first.
+# required: the nodes use TLS with each other, too. The Secret then needs the CA certificate under the key ca.crt, as
+# cert-manager writes it. To enable it in a running cluster, set it to optional first.
 tlsPeers: "off"
 
 # Before a pod stops, it waits until every database would keep its majority without it (`samyama cluster can-stop`).
 canStop:
   waitSeconds: 120
-  # A user with the privilege SHOW SERVERS, and the key of `secret` that has this user's present password.
+  # A user with the privilege SHOW SERVERS, and the key of `secret` that has this user's current password.
   user: neo4j
   passwordKey: password
 
 storage:
-  # Room for the log, two snapshots, and what the graph will grow to.
+  # Space for the log, two snapshots, and future growth.
   size: 20Gi
-  # Empty: the default class of the Kubernetes cluster. Every write waits for this disk: use local or provisioned SSDs.
+  # Empty: the default storage class. Every write waits for this disk: use local or provisioned SSDs.
   class: ""
 
-# The graph is held in memory. A node refuses to grow before it reaches the memory limit, at which it would be killed.
+# The graph is held in memory. A node rejects new data before it reaches the memory limit, at which it would be killed.
 resources:
   requests:
     cpu: "1"
@@ -70,15 +70,14 @@ nodeSelector: {}
 tolerations: []
 
 networkPolicy:
-  # Only the nodes themselves can reach the port for nodes (7688), and only `clients` can reach the ports 7687 and 7474.
-  # This needs a network plugin that enforces policies.
+  # Only the nodes themselves can reach the peer port (7688), and only `clients` can reach the ports 7687 and 7474. This
+  # needs a network plugin that enforces policies.
   enabled: true
-  # Who may connect, in the notation of NetworkPolicy. By default these are all pods of the same namespace. An empty
-  # list means nobody.
+  # Allowed clients, in NetworkPolicy syntax. Defaults to all pods in the namespace. An empty list allows none.
   clients:
     - podSelector: {}
 
 # Annotations of the pods, for example for a service mesh or for monitoring.
 podAnnotations: {}
-# The domain of the Kubernetes cluster, with which the names of the nodes end.
+# The DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local

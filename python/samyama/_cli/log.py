@@ -279,6 +279,6 @@ def move(directory: Path, to: str) -> None:
 
     entries = _core.move_log(directory, to)
     if entries is None:
-        echo(f"{directory}: the log is kept in {to} already")
+        echo(f"{directory}: the log is already stored in {to}")
     else:
         echo(f'{directory}: {entries} entries are in {to} now; set storage.log = "{to}"')

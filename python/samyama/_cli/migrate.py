@@ -181,7 +181,7 @@ def compare_command(uri: str, to: str, database: str | None, as_json: bool, **op
     if as_json:
         echo(json.dumps(_comparison_json(digest, found)))
     else:
-        echo("\n  ".join(["The two differ:", *found]) if found else _equal(digest))
+        echo("\n  ".join(["The graphs differ:", *found]) if found else _equal(digest))
     sys.exit(Exit.FAILED if found else Exit.OK)
 
 

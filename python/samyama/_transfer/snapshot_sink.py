@@ -130,7 +130,7 @@ class NewDatabase(SnapshotSink):
         except (OutcomeUnknown, KeyboardInterrupt) as error:
             raise self._unfinished(error, "may have been created") from None
         try:
-            self._seeder.wait_for_copies(self.name, seed.fingerprint, progress)
+            self._seeder.wait_for_replicas(self.name, seed.fingerprint, progress)
             with self.client.session(database=SYSTEM_DATABASE) as session:
                 session.execute_write(self._make_writable)
         except Unfinished:

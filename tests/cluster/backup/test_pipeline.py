@@ -248,10 +248,10 @@ def test_a_new_database_appears_with_its_schema_and_is_never_dropped(
     count: int,
     is_interrupted: bool,
 ) -> None:
-    wait_for_copies = Seeder.wait_for_copies
+    wait_for_replicas = Seeder.wait_for_replicas
 
     def interfere(*arguments: Any) -> None:
-        wait_for_copies(*arguments)
+        wait_for_replicas(*arguments)
         assert len(server.execute("USE target SHOW RANGE INDEXES").value()) == 2
         assert len(server.execute("USE target SHOW CONSTRAINTS").value()) == 1
         for statement in interference:
@@ -259,7 +259,7 @@ def test_a_new_database_appears_with_its_schema_and_is_never_dropped(
         if is_interrupted:
             raise KeyboardInterrupt
 
-    monkeypatch.setattr(Seeder, "wait_for_copies", interfere)
+    monkeypatch.setattr(Seeder, "wait_for_replicas", interfere)
     file = write_backup(Path("file"), [UNIQUE, INDEX, NODE])
     code, output = command("restore", file, "--to", *target_of(server, "new database").split())
     is_replaced = any("REPLACE" in statement for statement in interference)

@@ -68,10 +68,10 @@ def failures(console: Console, cluster: Cluster) -> Iterator[str]:
     with cluster.driver(second) as driver, driver.session() as session:
         session.begin_transaction().run("MATCH (p:Person) RETURN p").consume()
         page.get_by_role("button", name="End").wait_for()
-        page.get_by_role("heading", name="It works, but look at this").wait_for()
+        page.get_by_role("heading", name="Needs attention").wait_for()
         yield "one-down"
     second.kill()
-    page.get_by_role("heading", name="Something does not work").wait_for()
+    page.get_by_role("heading", name="Unhealthy").wait_for()
     yield "two-down"
 
 

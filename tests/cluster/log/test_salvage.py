@@ -248,10 +248,10 @@ def test_a_lost_list_of_replicas_is_rejected_and_can_be_salvaged(source: Path) -
 
 
 def test_a_directory_that_is_intact_or_in_use_is_rejected(source: Path) -> None:
-    assert "nothing is damaged" in run(source).output
+    assert "no required file is damaged" in run(source).output
     with samyama.open(source):
         result = CliRunner().invoke(main, ["log", "salvage", str(source), "--to", f"{source}-new"])
-    assert (result.exit_code, "a process uses" in result.output) == (Exit.REJECTED, True)
+    assert (result.exit_code, "in use by another process" in result.output) == (Exit.REJECTED, True)
 
 
 def test_a_member_of_a_cluster_is_only_salvaged_as_a_new_cluster(tmp_path: Path) -> None:
@@ -287,7 +287,7 @@ def test_a_member_is_recognised_without_the_file_of_its_peers(tmp_path: Path) ->
         (source / "PEERS").unlink(missing_ok=True)
         flip(source / "REPLICAS", 12)
         rejected = run(source)
-        assert (rejected.exit_code, "belongs to a member" in rejected.output) == (
+        assert (rejected.exit_code, "belongs to a cluster member" in rejected.output) == (
             Exit.REJECTED,
             True,
         )
@@ -303,7 +303,7 @@ def test_a_node_without_peers_and_snapshots_notices_that_its_log_is_gone(
         database.execute_query("CREATE ()")
     (segment,) = data.glob("log/*.wal")
     segment.rename(segment.with_suffix(".other"))
-    assert "has had a log" in str(verify(data).damages[0])
+    assert "had a log" in str(verify(data).damages[0])
     (data / also_lost).rename(tmp_path / also_lost)
     with pytest.raises(OSError, match="no longer contains a log"):
         samyama.open(data).close()

@@ -1,6 +1,6 @@
-"""``python -m tests.embedded.against_neo4j``: the same statements to Samyama and a real Neo4j, and where they differ.
+"""``python -m tests.embedded.against_neo4j``: differential testing against a real Neo4j.
 
-Exit code: 0 no difference that ``known.toml`` does not name, 1 differences, 2 Neo4j cannot run here.
+Exit codes: 0 only differences listed in ``known.toml``, 1 other differences, 2 Neo4j is unavailable.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from tests.support.reports import write_report
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 
-#: Threads that ask; both databases have work while Python compares.
+#: Client threads, to keep both databases busy while Python compares.
 JOBS = 2
 Asked = dict[Combination, str]
 Task, Sides, Result = TypeVar("Task"), TypeVar("Sides"), TypeVar("Result")
@@ -44,13 +44,13 @@ _CLUSTER = {
 
 
 @click.command()
-@click.option("--part", "parts", multiple=True, type=click.Choice(PARTS), help="Of all parts.")
+@click.option("--part", "parts", multiple=True, type=click.Choice(PARTS), help="Run only these parts.")
 @click.option("--only", default="*", help="Expressions or files of cases: 'abs*', '*/apoc_*'.")
-@click.option("--queries", default=5_000, help="So many random queries.")
-@click.option("--seed", default=1, help="The same seed makes the same queries.")
-@click.option("--neo4j", "address", help="A Neo4j that runs already: host:port. It is emptied.")
-@click.option("--keep", is_flag=True, help="Write Neo4j's answers into the repository.")
-@click.option("--json", "path", type=click.Path(path_type=Path), help="Where the report goes.")
+@click.option("--queries", default=5_000, help="Number of random queries.")
+@click.option("--seed", default=1, help="Seed for the query generator.")
+@click.option("--neo4j", "address", help="host:port of a running Neo4j. Its data is deleted.")
+@click.option("--keep", is_flag=True, help="Record Neo4j's results in the repository.")
+@click.option("--json", "path", type=click.Path(path_type=Path), help="Report path.")
 def main(
     parts: tuple[str, ...],
     only: str,
@@ -130,7 +130,7 @@ def compare_queries(
             return 0, []
         return random_queries.compare_on_graph(seed, graph, *benches, report.known, cypher)
 
-    # Some queries end without a verdict, and others take their place.
+    # Inconclusive queries are replaced by new ones.
     graphs = range(2 * count // random_queries.QUERIES_PER_GRAPH + 1)
     turns = threading.Lock()
 
@@ -160,7 +160,7 @@ def compare_stories(ours: str, theirs: str, report: DifferenceReport) -> None:
     samyama, neo4j = (BoltConnection(address, timeout_s=120) for address in (ours, theirs))
     for script in load_all():
         for difference in stories.compare(script, samyama, neo4j, report.known):
-            report.add("statements of stories", 1, [difference] if difference else [])
+            report.add("feature script statements", 1, [difference] if difference else [])
 
 
 def compare_cases(

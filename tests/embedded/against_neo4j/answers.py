@@ -1,7 +1,7 @@
-"""Neo4j's answers as they are kept in the repository, so that they can be compared without Java.
+"""Recorded Neo4j results, for comparison without Java.
 
-For each expression the file says ``# left($a, $b) 1b2c3d4e``, where the number stands for the values that were tried in
-its places, and then, for each answer, the combinations that gave it, by their number: ``error TypeError<tab>4 7-19``.
+Each expression has a header such as ``# left($a, $b) 1b2c3d4e``, with a hash of its argument values. Each following
+line has a result and the indexes of the combinations that produced it: ``error TypeError<tab>4 7-19``.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def write_answers(forms: Iterable[Form], answers: Mapping[str, Mapping[Combinati
 
 
 def read_answers(text: str, forms: Iterable[Form]) -> Answers:
-    """The answers of the expressions that are still tried with the same values."""
+    """Return the results of the expressions whose argument values are unchanged."""
     by_header: dict[str, list[str]] = {}
     for line in text.splitlines():
         if line.startswith("# "):

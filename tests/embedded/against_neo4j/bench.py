@@ -1,4 +1,4 @@
-"""One generated graph in a database that is asked over Bolt; answers in the form of ``tests.embedded.differential``."""
+"""Queries a generated graph over Bolt, and returns results in the format of ``tests.embedded.differential``."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ __all__ = ["ComparedServer", "canonical"]
 
 #: Entity id to its number in the generated graph, by "node" and "relationship".
 Numbers = Mapping[str, Mapping[int, int]]
-#: Past this there is no verdict.
+#: Beyond this limit, a check is inconclusive.
 TIMEOUT_MS, ROWS_MAX = 2_000, 2_000
 _LIMITS = ("TransactionTimedOut", "TransactionTimedOutClientConfiguration", "OutOfMemoryError")
 _ALL_NODES = "MATCH (n) RETURN n"
@@ -26,20 +26,20 @@ _ALL_RELATIONSHIPS = "MATCH (a)-[r]->(b) RETURN r, id(a), id(b)"
 
 
 class ComparedServer:
-    """A connection. The graph is made anew in each transaction, which nobody else sees, so many work side by side.
+    """A connection. Each transaction creates its own uncommitted graph, so many can run concurrently.
 
-    ``alone``: they take turns. Samyama finds conflicts between transactions that read and write everything.
+    ``alone`` serializes them, because Samyama detects conflicts between transactions that read and write everything.
     """
 
     def __init__(self, address: str, *, alone: AbstractContextManager[Any]) -> None:
         self.connection = BoltConnection(address, timeout_s=120)
         self._alone = alone
         self.numbers: Numbers = {}
-        #: Makes the graph, and returns the ids.
+        #: Creates the graph and returns the ids.
         self.create = ""
 
     def ask(self, text: str, *, writes: bool) -> Answer:
-        """``writes``: the graph is looked at afterwards.
+        """Run a query. With ``writes``, also capture the resulting graph.
 
         Raises: TooSlow: a limit was reached.
         """
@@ -71,10 +71,9 @@ class ComparedServer:
             self.connection.reset()
 
     def _look_at_graph(self, answer: Answer) -> None:
-        """Put the graph into the answer.
+        """Add the graph's state to the result.
 
-        Neo4j refuses a relationship that has lost a node when the transaction commits. This one never does, so the
-        relationship is found here.
+        Neo4j rejects a dangling relationship only at commit. This transaction never commits, so check here.
         """
         nodes = [row[0] for row in self.connection.run(_ALL_NODES).rows]
         forms = {node.fields[0]: canonical(node, self.numbers) for node in nodes}
@@ -88,9 +87,9 @@ class ComparedServer:
 
 
 def _counters(summary: Mapping[str, Any]) -> dict[str, int]:
-    """Those that are not zero.
+    """Return the non-zero counters.
 
-    The number of properties set is left out. It depends on the order in which rows and clauses are worked off, and
+    The number of properties set is omitted. It depends on the order in which rows and clauses are processed, and
     Neo4j counts ``SET n += {s: null}`` though there was no ``s``, but only if some other entity has one.
     """
     stats = summary.get("stats", {})
@@ -102,7 +101,7 @@ def _counters(summary: Mapping[str, Any]) -> dict[str, int]:
 
 
 def canonical(value: Any, numbers: Numbers) -> Canonical:
-    """As ``tests.embedded.differential.canonical`` makes it of the values of an embedded database."""
+    """Convert a Bolt value to the form of ``tests.embedded.differential.canonical``."""
 
     def of(item: Any) -> Canonical:
         return canonical(item, numbers)
@@ -124,7 +123,7 @@ def canonical(value: Any, numbers: Numbers) -> Canonical:
             return "map", _map(value, numbers)
         case Structure():
             return _STRUCTURES[value.tag](value.fields, numbers)
-    raise AssertionError(f"no value of Bolt: {value!r}")
+    raise AssertionError(f"not a Bolt value: {value!r}")
 
 
 def _map(value: Mapping[str, Any], numbers: Numbers) -> Canonical:

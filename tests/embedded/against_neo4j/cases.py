@@ -1,9 +1,8 @@
-"""Statements that are kept with the answers of a real Neo4j, so that ``make test`` can compare them without Java.
+"""Statements with recorded Neo4j results, which ``make test`` compares without Java.
 
-A file in ``cases/VERSION`` begins with an empty database. It has one statement a line; ``? x`` is short for
-``RETURN x``, and ``bytes«text»`` for a parameter with the bytes of a text, in which ``⏎`` is a line feed.
-The indented lines below a statement are Neo4j's answer, and are written by
-``make long NAME=against-neo4j ARGS=--keep``.
+A file in ``cases/VERSION`` begins with an empty database. It has one statement per line; ``? x`` is short for
+``RETURN x``, and ``bytes«text»`` for a parameter with the bytes of a string, in which ``⏎`` is a line feed. The
+indented lines below a statement are Neo4j's result, and are written by ``make long NAME=against-neo4j ARGS=--keep``.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ INDENT = "    "
 
 @dataclass
 class Case:
-    #: A statement, a comment or nothing.
+    #: A statement, a comment or a blank line.
     line: str
     answer: list[str] = field(default_factory=list)
 
@@ -42,7 +41,7 @@ class Case:
 class CaseFile:
     def __init__(self, path: Path) -> None:
         self.path, self.cases = path, list[Case]()
-        #: The version of Cypher of its statements.
+        #: The Cypher version of its statements.
         self.cypher = int(path.parent.name.removeprefix("cypher"))
         for line in path.read_text("utf-8").removesuffix("\n").split("\n"):
             if line.startswith(INDENT):
@@ -72,7 +71,7 @@ class CaseFile:
     def compare(
         self, samyama: BoltConnection, known: KnownDifferences
     ) -> Iterator[Difference | None]:
-        """Yield for each statement how the answer of Samyama differs, or None."""
+        """Yield the difference for each statement, or None."""
         for case, answer in self._answers(samyama):
             ours, theirs, place = "\n".join(answer), "\n".join(case.answer), f"{self} {case.line}"
             yield (
@@ -121,7 +120,7 @@ def _summary(summary: dict[str, Any]) -> Iterator[str]:
     words = [f"{name} {count}" for name, count in counts if count and "contains" not in name]
     if words or summary["type"] != "r":
         yield ", ".join([f"type {summary['type']}", *words])
-    # The operators below the root are those of another planner.
+    # Operators below the root are planner-specific.
     if plan := summary.get("plan") or summary.get("profile"):
         name = plan["operatorType"].partition("@")[0]
         yield f"plan {name}, details {plan['args'].get('Details')!r}, identifiers {sorted(plan['identifiers'])}"

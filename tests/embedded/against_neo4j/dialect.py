@@ -1,6 +1,6 @@
-"""What Neo4j's Cypher 5 refuses and Samyama takes, written as both take it, so that the rest of a query is compared.
+"""Rewrites syntax that only Samyama accepts, so that the rest of a query can be compared with Neo4j 5.
 
-Each way of writing is tried when Neo4j has named it in an error.
+Each rewrite is triggered by a Neo4j error message.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ _WRITES = re.compile(r"\s*(ON (CREATE|MATCH) )?(SET|REMOVE|CREATE|MERGE)")
 
 
 def rewritten(query: str, message: str) -> str | None:
-    """The query without what the error message speaks of; None if it speaks of something else."""
+    """Rewrite the construct that the error mentions. Return None if no rewrite applies."""
     for words, rewrite in _REWRITES.items():
         if words in message:
             found = rewrite(query, message)
@@ -27,7 +27,7 @@ def rewritten(query: str, message: str) -> str | None:
 
 def _with_between(query: str, message: str) -> str:
     place = _OFFSET.search(message)
-    assert place is not None, "a syntax error has a place"
+    assert place is not None, "a syntax error has a position"
     at = int(place[1])
     return f"{query[:at]}WITH *\n{query[at:]}"
 
@@ -37,7 +37,7 @@ def _without_exists(query: str, _: str) -> str:
 
 
 def _static_labels(query: str, _: str) -> str:
-    """``n:$any(['A', 'B'])`` as ``n:(A|B)``, but where it is set."""
+    """Rewrite ``n:$any(['A', 'B'])`` as ``n:(A|B)``, except where labels are set."""
 
     def static(match: re.Match[str]) -> str:
         joint = "|" if match[1] else "&"

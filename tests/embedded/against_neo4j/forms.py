@@ -1,6 +1,6 @@
-"""Every function and operator as a text with places for values, and the values that are tried in each place.
+"""A template forevery function and operator, and the values to try for each argument.
 
-A place is written as a parameter: ``left($a, $b)``. A text that begins with CREATE is a whole statement.
+A placeholder is written as a parameter: ``left($a, $b)``. A template that begins with CREATE is a whole statement.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from samyama._cypher.semantic.types import ANY
 
 __all__ = ["Form", "all_forms"]
 
-#: These have no answer to compare: they depend on the moment or on chance, or Neo4j itself does not have them.
+#: Not comparable: time-dependent, random, or missing in Neo4j.
 NOT_COMPARED = {
     *(
         "rand",
@@ -35,7 +35,7 @@ NOT_COMPARED = {
         "elementId",
         "db.nameFromElementId",
     ),
-    # The free edition of Neo4j has no composite databases.
+    # Neo4j Community has no composite databases.
     *("graph.names", "graph.propertiesByName"),
 }
 #: Neo4j 5 does not have these. The case files compare them with the current Neo4j.
@@ -52,7 +52,7 @@ _TEMPORAL = {"date", "time", "datetime", "localtime", "localdatetime", "duration
 
 @dataclass(frozen=True)
 class Form:
-    """``text`` has ``$a``, ``$b``, ``$c`` where values go. ``places``: the values tried in each."""
+    """``text`` has the placeholders ``$a``, ``$b`` and ``$c``; ``places`` lists the values for each."""
 
     text: str
     places: tuple[tuple[str, ...], ...]
@@ -60,7 +60,7 @@ class Form:
     is_always_compared: bool = False
 
     def combinations(self) -> Iterator[tuple[str, ...]]:
-        """Of two places for any value: values of one type each with each, others with the first of each type."""
+        """For two untyped arguments: all pairs within a type, and each value with the first of every other type."""
         for one in itertools.product(*self.places):
             if self.places != (VALUES, VALUES) or _is_telling(*one):
                 yield one
@@ -81,7 +81,7 @@ def all_forms() -> list[Form]:
     return [*forms, _STORED, *_temporal_fields(), *_selections(), *_respelled_arguments()]
 
 
-#: What may be a property, also in the place of another value.
+#: Property values, including overwrites of another value.
 _STORED = Form(
     "CREATE (q {v: $a}) SET q.v = $b WITH q, q.v AS stored DELETE q RETURN stored",
     (("null", "[1, 2, 3]", "'a'"), VALUES),
@@ -122,7 +122,7 @@ _OPERATORS = (
 
 
 def _calls(function: Function) -> Iterator[Form]:
-    """A function with each number of arguments that it takes."""
+    """Calls of a function with each supported arity."""
     if function.name.endswith(_CLOCKS):
         return
     if function.is_aggregating:
@@ -150,7 +150,7 @@ def _in_upper_case(function: Function, call: Form) -> Form:
 
 
 def _tried(argument: Argument, count: int) -> tuple[str, ...]:
-    """All values of the types that it takes, and one of every other type; fewer where there are many places."""
+    """All values of the accepted types and one of every other type; fewer if there are many arguments."""
     if argument.wanted == ANY or count == 1:
         return VALUES
     fitting = [
@@ -272,12 +272,12 @@ def _respelled_arguments() -> Iterator[Form]:
             for name in _KEY_OR_OPTION.finditer(argument)
             for spelling in _spellings(name[0])
         )
-        # The parentheses make the text unique: answers are stored under it.
+        # The parentheses make the text unique: results are stored under it.
         yield Form(f"({call})", (values,), is_always_compared=True)
 
 
 def _selections() -> Iterator[Form]:
-    """Temporal values made of others, with a field changed."""
+    """Temporal values derived from others, with a field changed."""
     changes = (
         "year: 2023",
         "quarter: 2",

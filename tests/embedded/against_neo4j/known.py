@@ -25,7 +25,7 @@ ALLOW_LIST = Path(__file__).with_name("known.toml")
 
 @dataclass(frozen=True)
 class Difference:
-    """``kind``: differences of one kind most likely have one reason. ``excuse``: the entry that names it, or None."""
+    """A mismatch. ``kind`` groups those with a likely common cause; ``excuse`` is its allow-list entry, if any."""
 
     statement: str
     kind: str
@@ -53,8 +53,8 @@ class _Failure(msgspec.Struct, forbid_unknown_fields=True):
 class _Extension(_Failure):
     """Statements that only Samyama can run.
 
-    An error code alone does not tell a limitation of Neo4j from a mistake of the user. So only an entry that quotes
-    Neo4j's message may cover every statement, or an answer that contains null.
+    An error code alone does not distinguish a Neo4j limitation from a user error. So only an entry that quotes
+    Neo4j's message may cover every statement, or a result that contains null.
     """
 
     def __post_init__(self) -> None:
@@ -73,10 +73,10 @@ class _Extension(_Failure):
 class _DifferentValue(msgspec.Struct, forbid_unknown_fields=True):
     """Exact statements that succeed here with another result than in Neo4j."""
 
-    #: A statement, our answer and Neo4j's. Unspecified answers of a feature script can vary between runs and may be
+    #: A statement, our result and Neo4j's. Unspecified results of a feature script can vary between runs and may be
     #: omitted, because the script itself pins ours.
     cases: frozenset[tuple[str, ...]]
-    #: The feature file and the name of the scenario that requires our answer.
+    #: The feature file and the name of the scenario that requires our result.
     tck: str = ""
     #: What is unspecified or approximate.
     unspecified: str = ""
@@ -127,7 +127,7 @@ class KnownDifferences:
 
     @property
     def unused(self) -> list[str]:
-        """Entries that excused nothing: after a whole run they can go."""
+        """Entries that matched nothing. After a full run, they can be deleted."""
         sections = msgspec.structs.astuple(self.entries)
         return [name for section in sections for name in section if not self.used[name]]
 

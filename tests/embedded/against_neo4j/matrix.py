@@ -1,4 +1,4 @@
-"""Every function and operator with the values of the matrix: where the answers of both databases differ."""
+"""Compares every function and operator across the value matrix."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ def _type_of(value: str) -> str:
 
 
 def worth_asking(form: Form, kept: Mapping[Combination, str]) -> list[Combination]:
-    """All combinations, but of those that Neo4j refuses for one reason only the first of the same types.
+    """All combinations, but only one per type signature among those that Neo4j rejects for the same reason.
 
-    A statement that fails ends its transaction, so such answers cost far more than others, and tell less.
+    A failure ends its transaction, so these cases are much slower and less informative.
     """
     found: dict[object, Combination] = {}
     for one in form.combinations():
@@ -42,7 +42,7 @@ def worth_asking(form: Form, kept: Mapping[Combination, str]) -> list[Combinatio
 
 
 def alike(ours: str, theirs: str) -> bool:
-    """Equal but for the last digit of floats: libraries of mathematics round differently there."""
+    """Compare, ignoring the last digit of floats, which math libraries round differently."""
     if ours == theirs:
         return True
     if _FLOAT.sub("#", ours) != _FLOAT.sub("#", theirs):

@@ -1,4 +1,4 @@
-"""A real Neo4j Community beside the tests: fetched by Maven, compiled, started on a free port, ended with the tests."""
+"""Fetches Neo4j Community with Maven, and runs it on a free port for the tests."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from samyama.testing.ports import PortBlock
 __all__ = ["CURRENT", "LTS", "Neo4j", "NotThere", "bulk_import"]
 
 HERE = Path(__file__).parent
-#: Nothing of Neo4j is kept in the repository: ``make clean`` removes it.
+#: Not committed; ``make clean`` removes it.
 TARGET = ROOT / "target" / "neo4j"
-#: The release with long-term support judges Cypher 5 and APOC, and the current one Cypher 25, speed and search.
+#: The LTS release is the oracle for Cypher 5 and APOC; the current one for Cypher 25, speed and search.
 LTS, CURRENT = "5.26.30", "2026.08.1"
 _JAVA_MIN = {LTS: 17, CURRENT: 21}
 #: Maven Central has no APOC for the current release.
@@ -27,7 +27,7 @@ _APOC = {LTS: "5.26.19"}
 _OPTIONS = (
     "-Xmx1g",
     "-XX:+UseSerialGC",
-    # The second compiler of Java costs more than it gives in a run of minutes.
+    # The C2 compiler does not pay off in a run of minutes.
     "-XX:TieredStopAtLevel=1",
 )
 _OPENS = (
@@ -42,11 +42,11 @@ class NotThere(Exception):
 
 
 class Neo4j:
-    """A context manager; ``address`` is where it speaks Bolt.
+    """A Neo4j server as a context manager. ``address`` is its Bolt address.
 
-    ``home`` holds the store and is kept; None means an empty, temporary one. ``options`` are for Java.
-    Without a ``port``, a free one is taken. With a ``password``, clients have to log on as ``neo4j``.
-    ``has_gds`` adds the Graph Data Science library to the release with long-term support.
+    ``home`` holds the store and is kept; None means an empty, temporary one. ``options`` are for Java. Without a
+    ``port``, a free one is taken. With a ``password``, clients have to log in as ``neo4j``. ``has_gds`` adds the
+    Graph Data Science library to the LTS release.
     """
 
     def __init__(
@@ -82,14 +82,14 @@ class Neo4j:
         self.close()
 
     def stop(self) -> None:
-        """Let the server write its store and end."""
+        """Shut down cleanly."""
         if self._process is not None:
             self._process.communicate()
             self._process = None
 
     def close(self) -> None:
         if self._process is not None:
-            # The server ends when its standard input does; one that hangs is killed.
+            # The server exits when its standard input closes. Kill it if it hangs.
             self._process.kill()
             self._process.communicate()
         self._ports.close()
@@ -113,7 +113,7 @@ def bulk_import(home: Path, arguments: Sequence[str], version: str = CURRENT) ->
         check=False,
     )
     if done.returncode != 0:
-        raise NotThere(f"Neo4j's import has failed:\n{done.stdout[-2000:]}{done.stderr}")
+        raise NotThere(f"Neo4j's import failed:\n{done.stdout[-2000:]}{done.stderr}")
 
 
 def _jdk(release_min: int) -> Path:
@@ -153,17 +153,17 @@ def _start(java: list[str], data: Path, port: int) -> subprocess.Popen[str]:
         start_new_session=True,
         text=True,
     )
-    assert process.stdout is not None, "it was asked for"
+    assert process.stdout is not None, "it was opened with a pipe"
     for line in process.stdout:
         if line.strip() == "ready":
             Path(log.name).unlink()
             return process
     process.wait()
-    raise NotThere(f"Neo4j has ended before it was ready: {log.name} says why")
+    raise NotThere(f"Neo4j exited during startup: see {log.name}")
 
 
 def _fetched(version: str) -> Path:
-    """The folder with Neo4j's jars. They are fetched anew when pom.xml has changed."""
+    """Return the directory of Neo4j's jars, refetching them if pom.xml changed."""
     target = TARGET / version
     pom, libraries, stamp = HERE / "server" / "pom.xml", target / "lib", target / "pom.xml"
     if not stamp.exists() or stamp.read_bytes() != pom.read_bytes():

@@ -1,4 +1,4 @@
-"""Random queries on random graphs, in both databases: rows, counters, the graph afterwards."""
+"""Compares rows, counters and final state of random queries on random graphs."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from tests.support.generators.writes import generate_write
 __all__ = ["QUERIES_PER_GRAPH", "compare_on_graph"]
 
 QUERIES_PER_GRAPH = 50
-#: On larger graphs Neo4j takes seconds for some queries, and finds nothing that it does not find on these.
+#: Larger graphs take Neo4j seconds per query, and reveal no further differences.
 NODES_MAX = 6
-#: Errors that say nothing of the answer: a limit was reached.
+#: Resource limit errors, which are inconclusive.
 _NO_VERDICT = (
     "error TransactionTimedOut",
     "error TransactionOutOfMemoryError",
@@ -45,7 +45,7 @@ def compare_on_graph(
     known: KnownDifferences,
     cypher: int,
 ) -> tuple[int, list[Difference]]:
-    """One graph, and queries on it: how many there was a verdict on, and where the answers differ."""
+    """Run queries on one graph. Return the number of conclusive ones, and the differences."""
     first = seed * 1_000_003 + graph * (QUERIES_PER_GRAPH + 1)
     spec = generate_graph(Choices(Seeded(first)), NODES_MAX)
     samyama.create = neo4j.create = _without_defects(spec.create(ids=True))
@@ -61,7 +61,7 @@ def compare_on_graph(
             what, ours, theirs = found
             excuse = known.excuse((" ".join(query.text.split()),), ours, theirs)
             statement = f"{spec.create()}\n{query.text}"
-            # Wrong rows have a reason of their own each; errors of one message have one.
+            # Row mismatches are reported individually; errors are grouped by message.
             kind = theirs[:60] if what == "error" else f"{what} of query {first + number}"
             differences.append(Difference(statement, kind, ours, theirs, excuse))
     return compared, differences
@@ -87,9 +87,9 @@ def _without_defects(text: str) -> str:
 def _difference(
     query: Query, samyama: ComparedServer, neo4j: ComparedServer
 ) -> tuple[str, str, str] | None:
-    """What differs, and both answers.
+    """Return the kind of difference and both results.
 
-    Raises: TooSlow: a limit was reached; there is no verdict.
+    Raises: TooSlow: a limit was reached, so the check is inconclusive.
     """
     theirs = neo4j.ask(query.text, writes=query.writes)
     while (text := rewritten(query.text, theirs.message)) is not None:
@@ -97,7 +97,7 @@ def _difference(
         theirs = neo4j.ask(text, writes=query.writes)
     ours = samyama.ask(query.text, writes=query.writes)
     if ours.error is not None or theirs.error is not None:
-        # A query that may fail is not told which row it meets first.
+        # Which error occurs may depend on the unspecified row order.
         what = None if query.risky or ours.error == theirs.error else "error"
     else:
         found = compare(query, ours, theirs)
@@ -106,7 +106,7 @@ def _difference(
 
 
 def _shown(answer: Answer, other: Answer) -> str:
-    """The error, or the counters and the rows that differ from the other answer."""
+    """The error, or the counters and the rows that differ from the other result."""
     if answer.error is not None:
         return f"{answer.error[0]}: {answer.message}"
     own = list((Counter(answer.rows) - Counter(other.rows)).elements())

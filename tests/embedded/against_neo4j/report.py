@@ -1,4 +1,4 @@
-"""What a run has found: lines while it goes on, a summary for people, a report for programs."""
+"""Reports a run: progress lines, a summary, and a machine-readable document."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ class DifferenceReport:
     def __init__(self, known: KnownDifferences) -> None:
         self.known = known
         self.began = self._shown = time.monotonic()
-        #: What was compared, by part.
+        #: The number of comparisons, by part.
         self.compared: Counter[str] = Counter()
         self.differences: list[Difference] = []
-        #: How many differences of a kind there are that nothing excuses.
+        #: The number of unexplained differences, by kind.
         self.kinds: Counter[tuple[str, str, str]] = Counter()
 
     def add(self, part: str, compared: int, differences: list[Difference]) -> None:
@@ -54,12 +54,12 @@ class DifferenceReport:
         return f"{parts}: {found}, {known:,} known, {self.seconds:,.0f} s"
 
     def show(self, *, whole: bool) -> None:
-        """The summary. ``whole``: nothing was left out, so a known difference that was not met is gone."""
+        """Print the summary. After a ``whole`` run, also list the obsolete allow-list entries."""
         for (kind, ours, theirs), count in self.kinds.most_common():
             click.echo(f"{count:6} x {' '.join(kind.split())[:100]}: {ours}, in Neo4j {theirs}")
         if whole and self.known.unused:
             gone = ", ".join(self.known.unused)
-            click.echo(f"known.toml names what no longer differs: {gone}")
+            click.echo(f"obsolete entry in known.toml: {gone}")
         click.echo(self.line())
 
     def document(self) -> dict[str, Any]:
@@ -77,7 +77,7 @@ class DifferenceReport:
 
 
 def _kind(one: Difference) -> tuple[str, str, str]:
-    """Differences of one kind most likely have one reason."""
+    """Group differences by their likely cause."""
     ours, theirs = (
         answer.partition(":")[0] if answer.startswith("error") else "another answer"
         for answer in (one.ours, one.theirs)

@@ -1,4 +1,4 @@
-"""Both databases, asked over Bolt by the same client: what each answers to a statement."""
+"""Evaluates expressions in both databases, using the same Bolt client."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 
 __all__ = ["Combination", "Side", "empty", "error_text", "prepare"]
 
-#: A value for each place of an expression.
+#: A value for each placeholder of an expression.
 Combination = tuple[str, ...]
 
-#: So many values are asked for in one statement, if none of them is expected to fail.
+#: Batch size for combinations that are expected to succeed.
 BATCH_ROWS_MAX = 400
 _ENTITIES = "MATCH p = (n:From {k: 1})-[r:LINK {k: 2}]->(:To)"
 _LETTERS = "abcd"
@@ -49,10 +49,9 @@ class Side:
     def answers(
         self, form: str, combinations: Sequence[Combination], expected: Mapping[Combination, str]
     ) -> dict[Combination, str]:
-        """The value of an expression for each combination of values in its places, or ``error`` and its code.
+        """Evaluate an expression for each combination. A failure gives ``error`` and its code.
 
-        A statement that fails tells of one combination only, so those that are expected to fail are asked one by one,
-        and the others many at a time.
+        An error aborts the whole statement, so expected failures run individually, and the rest in batches.
         """
         found: dict[Combination, str] = {}
         together = []
@@ -66,7 +65,7 @@ class Side:
         return found
 
     def _ask(self, form: str, combinations: Sequence[Combination]) -> dict[Combination, str]:
-        """All in one statement; if it fails, in halves."""
+        """Evaluate a batch in one statement, and bisect on failure."""
         text, parameters = self._statement(form, combinations)
         try:
             rows = self.connection.run(text, parameters).rows
@@ -100,7 +99,7 @@ class Side:
         return text, {"v": sent, "rows": rows}
 
     def _parameter(self, text: str) -> Any:
-        """A value as this database makes it, to be sent back."""
+        """Evaluate a value in this database, for use as a parameter."""
         if text not in self._parameters:
             self._parameters[text] = self.connection.run(f"RETURN {text}").value
         return self._parameters[text]

@@ -1,4 +1,4 @@
-"""The statements of ``tests/embedded/features/*.md``, one script after the other, in both databases."""
+"""Runs the scripts in ``tests/embedded/features`` against both databases."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ NOT_COMPARED = ("composite_databases", "databases", "privileges", "roles", "user
 def compare(
     script: Script, samyama: BoltConnection, neo4j: BoltConnection, known: KnownDifferences
 ) -> Iterator[Difference | None]:
-    """For each statement how its answers differ, or None."""
+    """Yield the difference for each statement, or None."""
     if script.path.stem in NOT_COMPARED:
         return
     for connection in (samyama, neo4j):
@@ -43,12 +43,12 @@ def compare(
             excuse = known.excuse((" ".join([script.path.name, *statement.split()]),), ours, theirs)
             yield Difference(f"{place}\n{statement}", place, ours, theirs, excuse)
             if _state(samyama) != _state(neo4j):
-                # One of the two has refused a write, so the answers that follow say nothing.
+                # One side rejected a write, so later results are not comparable.
                 return
 
 
 def _state(side: BoltConnection) -> list[Any]:
-    """What later statements can find: how much there is, and the names of constraints and indexes."""
+    """Return the entity counts, and the names of constraints and indexes."""
     counts = side.run(
         "MATCH (n) OPTIONAL MATCH (n)-[r]->() RETURN count(DISTINCT n), count(r)"
     ).rows
@@ -68,7 +68,7 @@ def _alike(ours: str, theirs: str) -> bool:
 
 
 def _answer(side: BoltConnection, statement: str, written: dict[str, str]) -> str:
-    """Columns and rows, these in no order."""
+    """Return the columns and the unordered rows."""
     try:
         parameters: dict[str, Any] = {
             name: side.run(f"RETURN {text}").value for name, text in written.items()

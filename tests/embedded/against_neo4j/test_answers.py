@@ -1,4 +1,4 @@
-"""A slice of what a real Neo4j has answered, compared with Samyama without Java."""
+"""Compares Samyama with a sample of recorded Neo4j results."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 
 FORMS = all_forms()
-#: A prime, so that the slice meets all values of each place.
+#: A prime stride, so that the sample covers all values of each argument.
 EVERY = 97
 
 
 @pytest.mark.cluster
-def test_a_slice_of_neo4js_answers() -> None:
+def test_sampled_expressions_match_neo4j() -> None:
     kept = read_answers(EXPRESSIONS.read_text("utf-8"), FORMS)
     known, wrong = KnownDifferences(), []
     with Cluster(1) as cluster:
@@ -43,7 +43,7 @@ def test_a_slice_of_neo4js_answers() -> None:
 
 
 @pytest.mark.cluster
-def test_the_cases_have_neo4js_answers() -> None:
+def test_cases_match_neo4j() -> None:
     known = KnownDifferences()
     with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=120) as ours:
         assert_excused(
@@ -81,7 +81,7 @@ def assert_excused(found: list[Difference]) -> None:
     )
 
 
-def test_answers_are_kept_of_every_expression() -> None:
+def test_every_expression_has_recorded_results() -> None:
     kept = read_answers(EXPRESSIONS.read_text("utf-8"), FORMS)
     missing = [form.text for form in FORMS if not kept[form.text]]
     assert not missing, (

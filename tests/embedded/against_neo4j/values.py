@@ -1,13 +1,13 @@
-"""The values that every function and operator is tried with: of all types, with their extremes.
+"""Test values of all types, including edge cases, forevery function and operator.
 
-A value is known by the Cypher text that makes it, so a combination can be read, and pasted into any shell.
+A value is identified by its Cypher expression, so a combination can be pasted into a shell.
 """
 
 from __future__ import annotations
 
 __all__ = ["BY_TYPE", "ENTITIES", "REPRESENTATIVES", "TEMPORAL_INPUTS", "TYPES", "VALUES"]
 
-#: Type, as ``samyama._cypher.semantic.types`` names it, to values. The first of each type stands for its type.
+#: Values by type name (see ``samyama._cypher.semantic.types``). The first one represents its type.
 BY_TYPE: dict[str, tuple[str, ...]] = {
     "NULL": ("null",),
     "BOOLEAN": ("true", "false"),
@@ -55,12 +55,12 @@ BY_TYPE: dict[str, tuple[str, ...]] = {
 #: Value to type.
 TYPES = {value: name for name, values in BY_TYPE.items() for value in values}
 VALUES = tuple(value for values in BY_TYPE.values() for value in values)
-#: One value of each type, for places where only the type matters.
+#: One value of each type, for arguments where only the type matters.
 REPRESENTATIVES = tuple(values[0] for values in BY_TYPE.values())
 #: These cannot be sent as parameters: a statement matches them.
 ENTITIES = ("n", "r", "p")
 
-#: What the functions that make temporal values are tried with besides: texts and maps, right ones and wrong ones.
+#: Extra arguments for temporal constructors: valid and invalid strings and maps.
 TEMPORAL_INPUTS = (
     "'2024'",
     "'2024-02'",

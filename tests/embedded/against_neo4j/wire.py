@@ -1,4 +1,4 @@
-"""What comes over Bolt as text, equal if the values are equal: the ids that a database gives are left out."""
+"""Renders Bolt values as canonical strings, without database-assigned ids."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _DATE, _NODE, _RELATIONSHIP, _UNBOUND, _PATH = 0x44, 0x4E, 0x52, 0x72, 0x50
 
 
 def text_of(value: Any) -> str:
-    """A value with its type: ``1`` is no ``1.0``. Entities are their labels or type and their properties."""
+    """Render a value, distinguishing ``1`` from ``1.0``. Entities show their labels or type, and properties."""
     match value:
         case None:
             return "null"
@@ -61,7 +61,7 @@ def _structure(tag: int, fields: list[Any]) -> str:
         return f"[:{fields[3]} {_map(fields[4])}]"
     if tag == _UNBOUND:
         return f"[:{fields[1]} {_map(fields[2])}]"
-    assert tag == _PATH, f"no value begins with the tag {tag:#x}"
+    assert tag == _PATH, f"unknown structure tag {tag:#x}"
     nodes, relationships, steps = fields
     text = text_of(nodes[0])
     for step, node in zip(steps[::2], steps[1::2], strict=True):

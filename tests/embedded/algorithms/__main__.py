@@ -17,7 +17,7 @@ from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 
 ANSWERS = Path(__file__).with_name("answers.jsonl")
-#: The graph whose answers ``test_algorithms.py`` compares without Java.
+#: The graph whose results ``test_algorithms.py`` compares without Java.
 KEPT_SEED, KEPT_NODES = 1, 12
 MODULARITY_RATIO_MIN = 0.99
 _UNDIRECTED = "{R: {orientation: 'UNDIRECTED'}}"
@@ -25,7 +25,7 @@ _UNDIRECTED = "{R: {orientation: 'UNDIRECTED'}}"
 
 @contextmanager
 def both_sides() -> Iterator[tuple[Ask, Ask]]:
-    """Yield how to ask Samyama, and how to ask GDS."""
+    """Yield a query function for Samyama and one for GDS."""
     with (
         Cluster(1) as cluster,
         Neo4j(options=["-Xmx2g", "-XX:TieredStopAtLevel=1"], has_gds=True) as neo4j,
@@ -40,9 +40,9 @@ def both_sides() -> Iterator[tuple[Ask, Ask]]:
 
 @click.command()
 @click.option("--graphs", default=20, help="The number of generated graphs.")
-@click.option("--keep", is_flag=True, help="Write GDS's answers for `make test`.")
+@click.option("--keep", is_flag=True, help="Record GDS's results for `make test`.")
 def main(graphs: int, *, keep: bool) -> None:
-    """The deterministic algorithms must give GDS's numbers, and communities nearly its modularity."""
+    """Check that deterministic algorithms match GDS, and that community detection approaches its modularity."""
     compared = wrong = 0
     with both_sides() as sides:
         for seed in range(KEPT_SEED, KEPT_SEED + graphs):

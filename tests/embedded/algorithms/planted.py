@@ -1,4 +1,4 @@
-"""Graphs with planted communities, for what has no single right answer."""
+"""Graphs with planted communities, for algorithms without a unique result."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _GROUP_NODES = 50
 
 
 def planted(nodes: int, relationships: int, seed: int, mixing: float = 0.3) -> list[list[int]]:
-    """Return the ends of relationships, of which about the part ``mixing`` leaves its group. Degrees are skewed."""
+    """Return edges with skewed degrees. About a fraction ``mixing`` of them cross communities."""
     random = np.random.default_rng(seed)
     sources = (nodes * random.random(relationships) ** 1.5).astype(np.int64)
     inside = sources - sources % _GROUP_NODES + random.integers(_GROUP_NODES, size=relationships)

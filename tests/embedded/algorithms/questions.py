@@ -1,7 +1,7 @@
-"""Generated graphs, and statements whose answers must be those of GDS.
+"""Generated graphs, and statements whose results must match GDS.
 
-A graph has loops, parallel relationships, isolated nodes, gaps in its ids, and two labels and types. Answers name a
-node by its property ``k``.
+A graph has loops, parallel relationships, isolated nodes, gaps in its ids, and two labels and types. Results
+identify a node by its property ``k``.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ __all__ = ["Ask", "answers", "differs", "load"]
 #: Runs a statement with parameters, and returns its rows.
 Ask = Callable[[str, dict[str, Any]], list[list[Any]]]
 
-#: Some answers depend on the order of the ids, and Neo4j gives the ids of deleted nodes to new ones.
+#: Some results depend on id order, and Neo4j reuses the ids of deleted nodes.
 _CREATE = """
     UNWIND $nodes AS one CREATE (gap), (n) DELETE gap WITH n ORDER BY id(n) WITH collect(n) AS nodes
     UNWIND $nodes AS one WITH nodes, one, nodes[one.properties.k] AS n SET n = one.properties, n:$(one.labels)

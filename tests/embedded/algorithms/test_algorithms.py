@@ -1,4 +1,4 @@
-"""The graph algorithms on one node: GDS's answers, and what must hold where it has no single answer."""
+"""Graph algorithms on a single node: comparison with GDS, and invariants of nondeterministic results."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def ask() -> Iterator[Ask]:
         yield asking(db)
 
 
-def test_the_answers_are_those_of_gds() -> None:
+def test_results_match_gds() -> None:
     """``make long NAME=against-gds ARGS=--keep`` writes them."""
     kept = map(json.loads, ANSWERS.read_text("utf-8").splitlines())
     with samyama.open() as db:
@@ -180,7 +180,7 @@ def test_personalized_page_rank_needs_no_projection(ask: Ask) -> None:
     assert len(sources) < len(found) < NODES / 4
 
 
-def test_the_nodes_of_a_path_are_those_of_the_graph(ask: Ask) -> None:
+def test_path_nodes_are_real_graph_nodes(ask: Ask) -> None:
     query = """
         CALL gds.bfs.stream('g', {sourceNode: $source, maxDepth: 1}) YIELD nodeIds, path
         RETURN size(nodeIds), COUNT { MATCH (n) WHERE n IN nodes(path) }"""
@@ -234,7 +234,7 @@ def test_estimates_take_more_relationships_than_32_bits_can_count(ask: Ask) -> N
         " 'MATCH (n)-->(m) RETURN id(n) AS source, id(m) AS target') YIELD nodeCount RETURN nodeCount",
     ],
 )
-def test_a_projection_has_no_id_that_another_node_can_get(projecting: str) -> None:
+def test_a_projection_holds_no_reusable_id(projecting: str) -> None:
     """The projection outlives a statement that fails, and the next nodes get the ids that this statement has used."""
     with samyama.open() as db:
         with pytest.raises(SamyamaError, match="nodes that this statement has created"):
@@ -258,7 +258,7 @@ def test_a_projection_has_no_id_that_another_node_can_get(projecting: str) -> No
     ],
 )
 def test_a_write_skips_nodes_that_were_not_committed_when_it_began(call: str) -> None:
-    """Such a node can be another one than the projected node, if a new leader has given out its id again."""
+    """Such a node may differ from the projected one, if a new leader reused its id."""
     has_begun, is_committed = threading.Event(), threading.Event()
 
     @samyama.function("test.later")
@@ -326,7 +326,7 @@ def test_a_write_skips_deleted_nodes() -> None:
         ),
     ],
 )
-def test_a_wrong_call_is_refused(ask: Ask, statement: str, told: str) -> None:
+def test_an_invalid_call_is_rejected(ask: Ask, statement: str, told: str) -> None:
     with pytest.raises(SamyamaError, match=told):
         ask(statement, {})
     assert ask("CALL gds.graph.list() YIELD graphName", {}) == [["g"]]

@@ -1,4 +1,4 @@
-"""The validation graphs of LDBC Graphalytics give the answers that come with them."""
+"""Checks the algorithms against the LDBC Graphalytics validation graphs."""
 
 from __future__ import annotations
 

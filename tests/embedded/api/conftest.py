@@ -1,4 +1,4 @@
-"""A database in memory for each test that asks."""
+"""An in-memory database fixture."""
 
 from __future__ import annotations
 

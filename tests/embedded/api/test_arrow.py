@@ -1,4 +1,4 @@
-"""Results as Arrow tables and streams, and tables as parameters. pyarrow judges the bytes."""
+"""Results as Arrow tables and streams, and tables as parameters. pyarrow validates the bytes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import samyama
 from samyama.errors import QueryError, ResultError
 
 UTC_NS = pa.timestamp("ns", "UTC")
-#: Two values of Cypher, the type of their column, and the values that pyarrow reads.
+#: Two Cypher values, the type of their column, and the values that pyarrow reads.
 COLUMNS = [
     ("true, false", pa.bool_(), [True, False]),
     ("-9223372036854775808, 1", pa.int64(), [-(2**63), 1]),
@@ -37,7 +37,7 @@ MANY = 150_000
 
 
 @pytest.mark.parametrize("fetch_size", [1, 1000], ids=["from the engine", "fetched before"])
-def test_each_type_comes_out_and_goes_in_again(db: samyama.Database, fetch_size: int) -> None:
+def test_each_type_round_trips(db: samyama.Database, fetch_size: int) -> None:
     session = db.session(fetch_size=fetch_size)
     for values, type, expected in COLUMNS:
         table = session.run(f"UNWIND [null, {values}] AS x RETURN x", bytes=b"\0\xff").to_arrow()
@@ -57,7 +57,7 @@ def test_each_type_comes_out_and_goes_in_again(db: samyama.Database, fetch_size:
         ("date('+999999999-01-01')", "cannot represent exactly"),
         ("duration('P300Y') + duration({seconds: 10000000000})", "cannot represent exactly"),
         ("time()", "time with an offset"),
-        ("{n: n}", "contains a node"),
+        ("{n: n}", "contains per node"),
         ("p", "contains a path"),
         ("reduce(x = 1, i IN range(1, 40) | [x])", "levels deep"),
         ("[i IN range(1, 4000) | apoc.map.fromPairs([[toString(i), 1]])]", "distinct keys"),

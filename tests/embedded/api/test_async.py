@@ -1,4 +1,4 @@
-"""The asynchronous twin: the same names, and nothing that waits stops the loop or another session."""
+"""The asynchronous API mirrors the blocking one, and never blocks the event loop or another session."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ PAIRS = [
     (samyama.Transaction, samyama.AsyncTransaction),
     (samyama.Result, samyama.AsyncResult),
 ]
-#: Opening reads a log, so the twin does it apart from its constructor.
+#: Opening replays the log, so it is separate from the asynchronous constructor.
 ONLY_ASYNC = {"open"}
 #: Reads nothing.
 NOT_AWAITED = {"session", "keys", "closed"}
@@ -30,7 +30,7 @@ def public(kind: type) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(("sync", "twin"), PAIRS, ids=lambda kind: kind.__name__)
-def test_the_twin_has_the_same_names_and_parameters(sync: type, twin: type) -> None:
+def test_the_async_api_has_the_same_names_and_parameters(sync: type, twin: type) -> None:
     ours, theirs = public(sync), public(twin)
     assert set(theirs) - ONLY_ASYNC == set(ours)
     for name, method in ours.items():
@@ -41,7 +41,7 @@ def test_the_twin_has_the_same_names_and_parameters(sync: type, twin: type) -> N
         assert inspect.iscoroutinefunction(there) == (name not in NOT_AWAITED), name
 
 
-def test_a_whole_conversation() -> None:
+def test_end_to_end_usage() -> None:
     async def main() -> None:
         async with samyama.AsyncDatabase() as db:
             await db.execute("CREATE (:A {n: 1})")
@@ -86,8 +86,8 @@ def test_an_error_of_a_transformer_does_not_repeat_a_committed_write() -> None:
     asyncio.run(main())
 
 
-def test_calls_that_wait_for_a_transaction_do_not_keep_it_from_its_commit() -> None:
-    """Many statements that wait for one lock, and the commit that ends it: all have a thread.
+def test_waiting_calls_do_not_starve_the_commit() -> None:
+    """Every statement that waits for the lock, and the commit that releases it, must get a thread.
 
     A commit without a thread would wait until the idle timeout, and fail in every attempt. On a slow
     machine the first attempts may fail too, because starting the threads takes that long. Later ones use them again.
@@ -121,7 +121,7 @@ def test_calls_that_wait_for_a_transaction_do_not_keep_it_from_its_commit() -> N
     asyncio.run(main())
 
 
-def test_cancelling_ends_the_statement_and_the_session_goes_on(
+def test_a_session_is_usable_after_cancellation(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     long = (
@@ -151,7 +151,7 @@ async def _runs(db: samyama.AsyncDatabase, text: str) -> bool:
     return any(text in q for q in await shown.value())
 
 
-def test_after_closing_the_errors_are_those_of_the_blocking_api() -> None:
+def test_errors_after_close_match_the_blocking_api() -> None:
     async def main() -> None:
         async with samyama.AsyncDatabase() as db:
             session, fetched = db.session(), await db.execute("CREATE () RETURN 1")
@@ -162,7 +162,7 @@ def test_after_closing_the_errors_are_those_of_the_blocking_api() -> None:
     asyncio.run(main())
 
 
-def test_it_has_to_be_opened() -> None:
+def test_the_database_must_be_opened_first() -> None:
     async def main() -> None:
         db = samyama.AsyncDatabase()
         with pytest.raises(RuntimeError, match="not open"):
@@ -233,7 +233,7 @@ def test_an_iterator_does_not_end_after_an_error_or_a_cancel() -> None:
     asyncio.run(main())
 
 
-def test_statements_that_tasks_start_together_in_one_session_get_their_own_rows() -> None:
+def test_concurrent_statements_in_one_session_get_their_own_rows() -> None:
     async def main() -> None:
         async with samyama.AsyncDatabase() as db, db.session() as session:
             results = await asyncio.gather(

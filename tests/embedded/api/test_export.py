@@ -1,4 +1,4 @@
-"""Results in the shapes of other libraries."""
+"""Conversion of results to the types of other libraries."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def test_importing_samyama_imports_none_of_them() -> None:
     assert done.stdout.strip() == "[]"
 
 
-def test_a_missing_library_is_named_with_the_way_to_get_it() -> None:
+def test_a_missing_library_error_says_how_to_install_it() -> None:
     code = (
         "import sys; sys.modules['pandas'] = None\n"
         "import samyama\n"

@@ -1,4 +1,4 @@
-"""Whatever the host program changes in its process, a database keeps its own files and gives the same answers."""
+"""Changes to the host process's state do not affect a database's files or results."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def content(directory: Path) -> dict[Path, int]:
     [*QUICK, *(pytest.param(steps, marks=pytest.mark.long) for steps in LONG)],
     ids="-".join,
 )
-def test_changes_of_the_process_do_not_reach_the_database(tmp_path: Path, steps: list[str]) -> None:
+def test_process_state_changes_do_not_affect_the_database(tmp_path: Path, steps: list[str]) -> None:
     for name in ("real", "elsewhere/graph"):
         with samyama.open(tmp_path / name) as db:
             db.execute("CREATE DATABASE old WAIT")
@@ -70,7 +70,7 @@ def test_changes_of_the_process_do_not_reach_the_database(tmp_path: Path, steps:
         assert db.execute("USE new MATCH (n) RETURN count(n)").value() == [1]
 
 
-def test_an_asynchronous_database_opens_where_it_was_named(
+def test_an_async_database_resolves_its_path_at_construction(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def use() -> None:

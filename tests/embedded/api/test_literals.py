@@ -1,4 +1,4 @@
-"""Values written as Cypher are the same values when Cypher reads them."""
+"""Values round-trip through Cypher literals."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ PLAIN = st.one_of(
     st.builds(Temporal, st.just("date"), st.integers(2_932_897, 10**8)),
     st.builds(Temporal, st.just("date"), st.integers(-(10**8), -719_163)),
 )
-#: Any but the one that no name may hold.
+#: Any character that is valid in a name.
 NAMES = st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]), min_size=1)
 VALUES = st.recursive(
     PLAIN,
@@ -56,11 +56,11 @@ def reader() -> Any:
 
 @settings(max_examples=300, deadline=None)
 @given(value=VALUES)
-def test_a_literal_gives_its_value_again(reader: Any, value: Any) -> None:
+def test_literals_round_trip(reader: Any, value: Any) -> None:
     assert reader(literal(value)) == value
 
 
-def test_what_is_not_a_number_and_a_named_zone(reader: Any) -> None:
+def test_nan_and_named_zones(reader: Any) -> None:
     assert math.isnan(reader(literal(math.nan)))
     assert reader(literal(-math.inf)) == -math.inf
     for fold in (0, 1):
@@ -70,7 +70,7 @@ def test_what_is_not_a_number_and_a_named_zone(reader: Any) -> None:
 
 
 @pytest.mark.parametrize("value", [b"x", samyama.Node(1, "4:u:1", [], {})])
-def test_what_has_no_literal_says_so(value: Any) -> None:
+def test_a_value_without_a_literal_is_rejected(value: Any) -> None:
     with pytest.raises(TypeError, match="no literal"):
         literal(value)
     assert display(value)

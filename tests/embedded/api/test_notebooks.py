@@ -1,4 +1,4 @@
-"""Results and plans as a notebook gets them. ``draw.js`` itself is tested with the console."""
+"""Notebook rendering of results and plans. ``draw.js`` itself is tested with the console."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ VIEW = "application/vnd.jupyter.widget-view+json"
 
 @pytest.fixture
 def drawn(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[dict[str, object]]:
-    """What is given to the widgets."""
+    """The data passed to the widgets."""
     if not notebook.DRAW.exists():
         source = tmp_path / "draw.js"
         source.write_text("export const drawGraph = () => {}, drawPlan = () => {}")
@@ -31,7 +31,7 @@ def drawn(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[dict[str, obj
     return given
 
 
-def test_nodes_draw_themselves_and_are_a_table_without_a_widget(
+def test_nodes_render_as_a_graph_or_fall_back_to_a_table(
     drawn: list[dict[str, object]],
 ) -> None:
     with samyama.open() as db:
@@ -62,7 +62,7 @@ def test_nodes_draw_themselves_and_are_a_table_without_a_widget(
         assert VIEW in db.execute_query("MATCH (n) RETURN n")._repr_mimebundle_()
 
 
-def test_a_plan_draws_itself(drawn: list[dict[str, object]]) -> None:
+def test_a_plan_renders_as_a_widget(drawn: list[dict[str, object]]) -> None:
     with samyama.open() as db:
         plan = db.execute("EXPLAIN MATCH (n) RETURN n").plan
         assert plan is not None

@@ -1,4 +1,4 @@
-"""A bug of the engine ends a statement with an ordinary exception, and the database in this process goes on."""
+"""An engine panic fails the statement with an ordinary exception, and the embedded database stays usable."""
 
 from __future__ import annotations
 
@@ -28,20 +28,20 @@ def test_a_write_that_panics_changes_nothing_and_the_next_one_works(
         assert db.execute("MATCH (n:N) RETURN n.i").value() == [2]
 
 
-def test_a_read_that_panics_ends_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_read_panic_affects_only_its_statement(monkeypatch: pytest.MonkeyPatch) -> None:
     with broken("read", None, monkeypatch) as db:
         with pytest.raises(DatabaseError, match=r"internal error\. It had no effect"):
             db.execute("RETURN 1")
         assert db.execute("RETURN 1").value() == [1]
 
 
-def test_what_the_writer_has_computed_survives_its_panic(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_completed_writes_survive_a_writer_panic(monkeypatch: pytest.MonkeyPatch) -> None:
     with broken("writer", None, monkeypatch) as db:
         db.execute("CREATE (:N {i: 1})")
         assert db.execute("MATCH (n:N) RETURN n.i").value() == [1]
 
 
-def test_a_database_that_has_failed_for_good_says_so_and_can_be_opened_again(
+def test_a_fatal_failure_is_reported_and_the_database_can_be_reopened(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with samyama.open(tmp_path / "db") as db:
@@ -54,7 +54,7 @@ def test_a_database_that_has_failed_for_good_says_so_and_can_be_opened_again(
             return "closed and opened again" in str(error)
         return False
 
-    # The task that watches over consensus is not one that a database can do without.
+    # The task that supervises consensus is essential.
     with broken("watcher", tmp_path / "db", monkeypatch) as db:
         wait_until("the database to notice", says_so)
     monkeypatch.delenv("SAMYAMA_FAILPOINTS")

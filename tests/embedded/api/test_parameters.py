@@ -1,4 +1,4 @@
-"""The embedded API refuses options and values of Neo4j's driver that it would otherwise misread."""
+"""The embedded API rejects options and values of Neo4j's driver that it would otherwise misread."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from samyama.errors import ClientError
 
 
 @pytest.mark.parametrize("value", [Duration(days=1), CartesianPoint((1, 2)), WGS84Point((1, 2, 3))])
-def test_a_value_of_the_driver_is_not_taken_for_a_list(db: samyama.Database, value: object) -> None:
+def test_a_driver_value_is_not_mistaken_for_a_list(db: samyama.Database, value: object) -> None:
     for parameter in (value, [1, {"inner": (value,)}]):
         with pytest.raises(TypeError, match=r"use samyama\.(Duration|Point)"):
             db.execute("RETURN $x", x=parameter)
@@ -36,7 +36,7 @@ def test_a_list_that_contains_itself_is_refused(db: samyama.Database) -> None:
         db.execute("RETURN $x", x=endless)
 
 
-def test_an_option_is_not_taken_for_a_parameter(db: samyama.Database) -> None:
+def test_an_option_is_not_mistaken_for_a_parameter(db: samyama.Database) -> None:
     with db.session() as session, db.begin() as transaction:
         for run in (db.execute, session.run, transaction.run):
             with pytest.raises(TypeError, match="no option `database_`"):

@@ -1,4 +1,4 @@
-"""Procedures that are defined on an open database: tables and queries, their mistakes, and who sees them."""
+"""Table and query procedures defined on an open database: behaviour, errors and visibility."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from samyama.errors import QueryError
 CODES = "codes(in :: INTEGER?) :: (out :: STRING?)"
 
 
-def test_a_table_answers_by_its_arguments() -> None:
+def test_a_table_procedure_filters_by_its_arguments() -> None:
     with samyama.open() as db:
         db.define_procedure(CODES, rows=[[1, "one"], [1, "it's"], [None, "none"], [3, None]])
         assert [row[0] for row in db.execute("CALL codes(1)")] == ["one", "it's"]
@@ -26,7 +26,7 @@ def test_a_table_answers_by_its_arguments() -> None:
         assert (error.value.error_type, error.value.phase) == ("TypeError", "runtime")
 
 
-def test_an_integer_will_do_for_a_float() -> None:
+def test_an_integer_is_accepted_as_a_float() -> None:
     with samyama.open() as db:
         db.define_procedure("half(x :: FLOAT) :: (y :: FLOAT)", "RETURN x / 2 AS y")
         for call in ("half(3)", "half($x)"):
@@ -65,7 +65,7 @@ def test_a_procedure_without_columns_keeps_the_rows() -> None:
         )
 
 
-def test_a_definition_replaces_the_plans_made_with_the_last() -> None:
+def test_redefinition_invalidates_cached_plans() -> None:
     with samyama.open() as db, samyama.open() as other:
         for answer in ("first", "second"):
             db.define_procedure("greet() :: (text :: STRING)", f"RETURN '{answer}' AS text")
@@ -106,7 +106,7 @@ def test_a_body_may_call_an_earlier_procedure_and_write() -> None:
         ("p() :: VOID", "DROP USER x", "not a command"),
     ],
 )
-def test_what_is_wrong_is_said_when_it_is_defined(signature: str, body: str, why: str) -> None:
+def test_errors_are_reported_at_definition(signature: str, body: str, why: str) -> None:
     with samyama.open() as db:
         with pytest.raises(ValueError, match=why):
             db.define_procedure(signature, body)
@@ -114,7 +114,7 @@ def test_what_is_wrong_is_said_when_it_is_defined(signature: str, body: str, why
             db.execute("CALL p()")
 
 
-def test_rows_fit_their_signature() -> None:
+def test_rows_must_match_the_signature() -> None:
     with samyama.open() as db:
         with pytest.raises(ValueError, match="a row of 1 values where the signature has 2"):
             db.define_procedure(CODES, rows=[[1]])
@@ -124,7 +124,7 @@ def test_rows_fit_their_signature() -> None:
             db.define_procedure(CODES)
 
 
-def test_a_signature_in_its_parts() -> None:
+def test_signature_parsing() -> None:
     name, arguments, columns = parse_signature(
         "a.b (x :: INTEGER? , `y z` = 'd' :: STRING) :: (out :: LIST<ANY>) "
     )
@@ -135,7 +135,7 @@ def test_a_signature_in_its_parts() -> None:
     ]
 
 
-def test_a_file_defines_procedures_and_its_mistakes_name_it(tmp_path: Path) -> None:
+def test_a_file_defines_procedures_and_its_errors_name_it(tmp_path: Path) -> None:
     path = tmp_path / "mine.toml"
     path.write_text(
         '[[procedure]]\nsignature = "one() :: (n :: INTEGER)"\nbody = "RETURN 1 AS n"\n'

@@ -1,4 +1,4 @@
-"""The engine as a guest in someone's process: quiet, one owner of a directory, honest after a fork."""
+"""The engine inside a host process: logging, directory locking, forks and exit."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def python(code: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_an_embedded_database_is_quiet_unless_asked(tmp_path: Path) -> None:
+def test_an_embedded_database_is_quiet_by_default(tmp_path: Path) -> None:
     code = "import samyama, sys\nwith samyama.open(sys.argv[1]{}) as db: db.execute('CREATE ()')"
     quiet = python(code.format(""), str(tmp_path / "a"))
     assert (quiet.returncode, quiet.stdout, quiet.stderr) == (0, "", "")
@@ -62,7 +62,7 @@ if child == 0:
             call()
         except RuntimeError as error:
             print(error, flush=True)
-    # With many new threads, the child is likely to meet what the waiting threads of its parent have left behind.
+    # With many new threads, the child is likely to hit stale state of its parent's parked threads.
     with samyama.open() as mine, samyama.open(), samyama.open(), samyama.open():
         print(mine.execute("RETURN 1").value(), flush=True)
     del session, db
@@ -74,7 +74,7 @@ db.close()
 
 
 @pytest.mark.parametrize("durable", [False, True])
-def test_a_child_of_a_fork_is_told_to_open_its_own(tmp_path: Path, durable: bool) -> None:
+def test_a_forked_child_must_open_its_own_database(tmp_path: Path, durable: bool) -> None:
     done = python(FORK, str(tmp_path / "graph") if durable else "")
     assert done.returncode == 0, done.stderr
     lines = done.stdout.splitlines()
@@ -168,7 +168,7 @@ def test_the_exit_of_a_program_leaves_nothing_behind(
     assert (done.returncode, done.stdout, done.stderr) == (0, printed, "")
 
 
-#: The planner interrupts the compilation of such texts, because they are slow, and compiles them again later.
+#: The planner interrupts the compilation of such queries, because they are slow, and compiles them again later.
 PROFILED = """
 import sys, samyama
 with samyama.open() as db:
@@ -183,7 +183,7 @@ with samyama.open() as db:
 
 
 def test_a_program_can_be_profiled_after_slow_compilations() -> None:
-    """An exception that was set for a thread and never raised would keep profiled programs from going on."""
+    """An exception that was set for a thread and never raised would hang profiled programs."""
     subprocess.run([sys.executable, "-c", PROFILED], check=True, timeout=300)
 
 
@@ -216,7 +216,7 @@ def test_the_first_two_compilations_may_overlap() -> None:
     assert (done.returncode, done.stdout) == (0, "second\nfirst\n"), done.stderr
 
 
-def test_a_folder_with_files_of_others_is_refused_untouched(
+def test_a_directory_with_unrelated_files_is_rejected_untouched(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))

@@ -1,4 +1,4 @@
-"""What PROFILE says beside rows and hits: memory of each operator, and the way of a write through consensus."""
+"""PROFILE reports the memory of each operator and the consensus timeline of a write."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def profile(db: samyama.Database, query: str) -> dict[str, Any]:
     return result
 
 
-def test_memory_is_counted_where_it_is_kept(db: samyama.Database) -> None:
+def test_memory_is_attributed_to_the_operator_that_holds_it(db: samyama.Database) -> None:
     plan = profile(
         db, "UNWIND range(1, 1000) AS x WITH x ORDER BY -x RETURN count(DISTINCT x) AS c"
     )
@@ -34,7 +34,7 @@ def test_memory_is_counted_where_it_is_kept(db: samyama.Database) -> None:
     assert max(memory.values()) <= total <= sum(memory.values())
 
 
-def test_memory_is_given_back_between_rows(db: samyama.Database) -> None:
+def test_memory_is_released_between_rows(db: samyama.Database) -> None:
     inner = "UNWIND range(1, 100) AS y WITH y ORDER BY y RETURN sum(y) AS s"
     query = f"UNWIND range(1, $n) AS x CALL (x) {{ {inner} }} RETURN s"
     peaks = []
@@ -58,7 +58,7 @@ def test_searches_are_charged(db: samyama.Database) -> None:
     assert all(each["args"]["Memory"] > 0 for each in found.values())
 
 
-def test_a_write_tells_its_way_through_the_log(tmp_path: Path) -> None:
+def test_a_write_reports_its_consensus_timeline(tmp_path: Path) -> None:
     with samyama.open(tmp_path / "data") as db:
         way = profile(db, "CREATE (:N)")["args"]["Consensus"]
         assert way["index"] > 0
@@ -68,7 +68,7 @@ def test_a_write_tells_its_way_through_the_log(tmp_path: Path) -> None:
         assert way["on_disk_of_followers_us"] == {}
 
 
-def test_what_writes_nothing_has_no_way(tmp_path: Path) -> None:
+def test_no_timeline_without_a_write(tmp_path: Path) -> None:
     with samyama.open(tmp_path / "data") as db:
         profile(db, "CREATE (:N)")
         assert "Consensus" not in profile(db, "MATCH (n:N) RETURN n")["args"]

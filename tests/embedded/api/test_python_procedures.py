@@ -44,7 +44,7 @@ def test_a_new_file_is_listed_with_its_signature(db: samyama.Database) -> None:
         "SHOW PROCEDURES YIELD name, signature, description WHERE name = 'sample.count'"
     ).single(strict=True)
     assert shown["signature"] == "sample.count(firstValue = 1 :: INTEGER) :: (value :: ANY)"
-    assert shown["description"] == "Counts for ever."
+    assert shown["description"] == "Counts forever."
 
 
 def test_an_endless_procedure_streams_and_ends_with_its_statement(
@@ -57,7 +57,7 @@ def test_an_endless_procedure_streams_and_ends_with_its_statement(
     assert ended.wait(TIMEOUT_S)
 
 
-def test_an_endless_loop_stops_no_write_and_can_be_terminated(
+def test_an_endless_loop_blocks_no_write_and_can_be_terminated(
     db: samyama.Database, hooks: Hooks
 ) -> None:
     began, ended = threading.Event(), threading.Event()
@@ -114,7 +114,7 @@ def test_a_failure_cannot_be_caught_and_changes_nothing(
     assert db.execute("MATCH (n) RETURN n").value() == []
 
 
-def test_values_come_back_as_they_were(db: samyama.Database) -> None:
+def test_values_round_trip(db: samyama.Database) -> None:
     query = """
         CREATE (n)-[r:R]->()
         WITH [n, r, {k: [1, 1.5, 'ä']}, datetime('2020-10-25T02:30:00.123456789[Europe/Berlin]'),
@@ -127,7 +127,7 @@ def test_values_come_back_as_they_were(db: samyama.Database) -> None:
 READ = "CALL sample.read('MATCH (c:Counter) RETURN c.n AS value') YIELD value"
 
 
-def test_what_a_procedure_has_read_is_checked_for_conflicts(
+def test_procedure_reads_are_checked_for_conflicts(
     db: samyama.Database, hooks: Hooks
 ) -> None:
     db.execute("CREATE (:Counter {n: 0})").consume()
@@ -144,7 +144,7 @@ def test_a_conflict_fails_a_later_write_but_not_the_read(
         with session.begin_transaction() as transaction:
             (seen,) = transaction.run(f"{READ} RETURN value").value()
         assert db.execute("MATCH (c:Counter) RETURN c.n").value() == [seen + 1]
-        # The value is outdated, so no write may rest on it.
+        # The value is stale, so no write may depend on it.
         transaction = session.begin_transaction()
         transaction.run(f"{READ} RETURN value").consume()
         with pytest.raises(TransientError):

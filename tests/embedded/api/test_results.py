@@ -1,4 +1,4 @@
-"""Results, records and summaries of the embedded API mean what they mean in the driver."""
+"""Results, records and summaries of the embedded API behave like the driver's."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from samyama.errors import QueryError, ResultError
 from samyama.testing import wait_until
 
 
-def test_records_are_reached_by_name_position_and_slice_of_keys(db: samyama.Database) -> None:
+def test_records_are_accessed_by_name_position_and_slice_of_keys(db: samyama.Database) -> None:
     record = db.execute("RETURN 1 AS a, 'x' AS b").single(strict=True)
     assert (record["a"], record[1], record.value(), record.value("b")) == (1, "x", 1, "x")
     assert (record.value("no", default=7), record.get("no"), "x" in record) == (7, None, True)
@@ -34,7 +34,7 @@ def test_data_is_plain_python(db: samyama.Database) -> None:
     assert alone == {"r": ({}, "R", {})}, "on its own it knows the ids of its ends only"
 
 
-def test_single_is_strict_when_asked_and_never_drops_rows_in_silence(db: samyama.Database) -> None:
+def test_single_can_be_strict_and_never_drops_rows_silently(db: samyama.Database) -> None:
     assert db.execute("MATCH (n) RETURN n").single() is None
     with pytest.raises(ResultError, match="there is none"):
         db.execute("MATCH (n) RETURN n").single(strict=True)
@@ -59,7 +59,7 @@ def test_rows_are_fetched_as_they_are_read(db: samyama.Database) -> None:
             list(result)
 
 
-def test_a_statement_may_follow_one_that_is_not_read_to_its_end(db: samyama.Database) -> None:
+def test_a_statement_may_follow_an_unconsumed_result(db: samyama.Database) -> None:
     with db.session(fetch_size=2) as session:
         one = session.run("UNWIND range(1, 7) AS x RETURN x")
         two = session.run("UNWIND range(10, 12) AS x RETURN x")
@@ -67,7 +67,7 @@ def test_a_statement_may_follow_one_that_is_not_read_to_its_end(db: samyama.Data
         assert one.value() == [1, 2, 3, 4, 5, 6, 7]
 
 
-def test_results_of_one_transaction_are_read_side_by_side(db: samyama.Database) -> None:
+def test_results_of_one_transaction_can_be_interleaved(db: samyama.Database) -> None:
     with db.session(fetch_size=2) as session:
         with session.begin_transaction() as transaction:
             one = transaction.run("UNWIND range(1, 7) AS x RETURN x")
@@ -80,7 +80,7 @@ def test_results_of_one_transaction_are_read_side_by_side(db: samyama.Database) 
             left.fetch_all()
 
 
-def test_summaries_say_what_was_done_and_where_it_stands_in_the_log(db: samyama.Database) -> None:
+def test_summaries_report_counters_and_log_position(db: samyama.Database) -> None:
     summary = db.execute("CREATE (:A:B {x: 1})-[:R]->()").consume()
     counters = summary.counters
     assert (counters.nodes_created, counters.relationships_created) == (2, 1)
@@ -96,7 +96,7 @@ def test_summaries_say_what_was_done_and_where_it_stands_in_the_log(db: samyama.
     assert not read.counters.contains_updates
 
 
-def test_execute_query_gives_everything_at_once(db: samyama.Database) -> None:
+def test_execute_query_is_eager(db: samyama.Database) -> None:
     records, summary, keys = db.execute_query("UNWIND $xs AS x RETURN x", {"xs": [0]}, xs=[1, 2])
     assert ([r["x"] for r in records], keys, summary.query_type) == ([1, 2], ["x"], "r")
     total = db.execute_query(
@@ -143,8 +143,8 @@ def test_skip_and_limit_may_add_up_to_more_than_an_integer(db: samyama.Database)
     assert [r[0] for r in db.execute(query, skip=most, limit=most)] == []
 
 
-def test_a_result_that_nobody_holds_ends_its_work(db: samyama.Database) -> None:
-    """Some rows, and then ten thousand million steps without one."""
+def test_dropping_a_result_stops_its_query(db: samyama.Database) -> None:
+    """Some rows, and then ten billion steps without one."""
     query = "UNWIND range(1, 100000) AS a UNWIND range(1, 100000) AS b WITH a, b WHERE a * b < 100 RETURN a"
     with db.session(fetch_size=10) as session:
         result = session.run(query)
@@ -158,7 +158,7 @@ def test_a_result_that_nobody_holds_ends_its_work(db: samyama.Database) -> None:
         assert session.run("RETURN 1 AS one").value() == [1]
 
 
-def test_rows_come_before_the_error_behind_them(db: samyama.Database) -> None:
+def test_rows_are_delivered_before_a_later_error(db: samyama.Database) -> None:
     with db.session(fetch_size=1) as session:
         result = session.run("UNWIND [1, 2, 0] AS x RETURN 10 / x AS y")
         with pytest.raises(QueryError, match="by zero"):

@@ -26,7 +26,7 @@ def line() -> Iterator[samyama.Database]:
         yield db
 
 
-def test_a_filter_finds_what_where_finds(line: samyama.Database) -> None:
+def test_a_filter_matches_where(line: samyama.Database) -> None:
     filters: dict[str, dict[str, Any]] = {
         "true": {},
         "p.kind = 0": {"kind": 0.0},
@@ -49,7 +49,7 @@ def test_a_filter_finds_what_where_finds(line: samyama.Database) -> None:
         assert line.execute(f"{match} WITH collect(p) AS some {among}").value() == expected, where
 
 
-def test_wrong_options_are_refused(line: samyama.Database) -> None:
+def test_invalid_options_are_rejected(line: samyama.Database) -> None:
     for options, words in [
         ({"filters": {}}, "`filters` is unknown"),
         ({"filter": None}, "`filter` is unknown or has an invalid value"),

@@ -1,4 +1,4 @@
-"""Sessions and transactions: they commit, roll back, retry, time out, and can be used again after what failed."""
+"""Sessions and transactions: commit, rollback, retries, timeouts and reuse after a failure."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_a_session_holds_one_transaction(db: samyama.Database) -> None:
         assert transaction.run("RETURN 1").value() == [1]
 
 
-def test_work_is_run_again_while_it_meets_conflicts(db: samyama.Database) -> None:
+def test_managed_transactions_retry_on_conflict(db: samyama.Database) -> None:
     tries = []
 
     def work(transaction: samyama.Transaction, name: str) -> int:
@@ -77,10 +77,10 @@ def test_work_is_run_again_while_it_meets_conflicts(db: samyama.Database) -> Non
             session.execute_read(work, "b")
 
 
-def test_a_transaction_that_reads_much_does_not_conflict_with_its_own_new_names(
+def test_a_large_read_set_does_not_conflict_with_its_own_new_tokens(
     db: samyama.Database,
 ) -> None:
-    # Without an index each MERGE looks at all nodes made before it: more reads than are kept one by one.
+    # Without an index each MERGE scans all earlier nodes, which exceeds the limit of individually tracked reads.
     with db.begin() as transaction:
         transaction.run(
             "UNWIND range(1, 300) AS i MERGE (n:New {key: i}) SET n.other = i"
@@ -89,7 +89,7 @@ def test_a_transaction_that_reads_much_does_not_conflict_with_its_own_new_names(
     assert count(db) == 600
 
 
-def test_counters_of_many_threads_lose_nothing(db: samyama.Database) -> None:
+def test_concurrent_increments_are_not_lost(db: samyama.Database) -> None:
     db.execute("CREATE (:C {n: 0})")
 
     def count_up(transaction: samyama.Transaction) -> None:
@@ -109,7 +109,7 @@ def test_counters_of_many_threads_lose_nothing(db: samyama.Database) -> None:
     assert db.execute("MATCH (c:C) RETURN c.n").value() == [80]
 
 
-def test_a_timeout_ends_a_statement_and_its_session_goes_on(db: samyama.Database) -> None:
+def test_a_session_is_usable_after_a_timeout(db: samyama.Database) -> None:
     with db.session() as session:
         with pytest.raises(ClientError) as caught:
             session.run(samyama.Query(LONG, timeout=0.05))
@@ -125,7 +125,7 @@ def test_metadata_is_shown_and_instructions_are_checked(db: samyama.Database) ->
             session.run(samyama.Query("RETURN 1", {"samyama.reed": "stale"}))
 
 
-def test_sessions_say_what_they_cannot_be() -> None:
+def test_invalid_session_options_are_rejected() -> None:
     with samyama.open() as db:
         with pytest.raises(ValueError, match="READ or WRITE"):
             db.session(default_access_mode="w")  # type: ignore[arg-type]
@@ -150,21 +150,21 @@ def ctrl_c() -> Iterator[None]:
 
 @pytest.mark.usefixtures("ctrl_c")
 @pytest.mark.parametrize("query", [LONG, f"CREATE (n) WITH n CALL () {{ {LONG} }} RETURN n"])
-def test_ctrl_c_ends_a_statement_and_its_session_goes_on(db: samyama.Database, query: str) -> None:
+def test_a_session_is_usable_after_ctrl_c(db: samyama.Database, query: str) -> None:
     with db.session() as session:
         timer = threading.Timer(0.3, signal.raise_signal, [signal.SIGINT])
         # A signal raised on another thread is handled on the main one, which waits in the engine.
         timer.start()
         try:
             with pytest.raises(KeyboardInterrupt):
-                # Its end would be days away.
+                # It would run for days.
                 session.run(samyama.Query(query, timeout=0))
         finally:
             timer.cancel()
         assert session.run("MATCH (n) RETURN count(n)").value() == [0]
 
 
-def test_retries_that_go_on_are_logged_once_and_end_with_the_error(
+def test_exhausted_retries_are_logged_once_and_raise_the_error(
     db: samyama.Database, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     db.execute_query("CREATE DATABASE archive WAIT")
@@ -196,7 +196,7 @@ def test_a_user_can_remove_by_name_what_the_user_may_write_and_not_read(removal:
         assert db.execute("MATCH (n)-[r]->() RETURN n.pin, r.pin").values() == [[None, None]]
 
 
-def test_a_failed_transaction_does_not_act_on_the_next_one(db: samyama.Database) -> None:
+def test_a_failed_transaction_does_not_affect_the_next_one(db: samyama.Database) -> None:
     with db.session() as session:
         failed = []
         for _ in range(3):

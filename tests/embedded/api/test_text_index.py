@@ -1,4 +1,4 @@
-"""A text index finds texts by a fragment. Python's own strings are the judge."""
+"""Substring search with a text index, checked against Python's string operations."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def text(draw: random.Random, *lengths: int) -> str:
 
 
 @pytest.mark.parametrize("pattern", ["(e:T)", "()-[e:T]->()"])
-def test_fragments_are_found_after_changes_and_after_a_start(pattern: str, tmp_path: Path) -> None:
+def test_substrings_are_found_after_changes_and_a_restart(pattern: str, tmp_path: Path) -> None:
     draw = random.Random(1)
     values: dict[int, object] = {}
 

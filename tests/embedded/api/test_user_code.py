@@ -1,4 +1,4 @@
-"""A user's procedures and functions give the same answers in the program's own process and in workers."""
+"""User-defined procedures and functions behave the same in-process and in workers."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def db(opened: samyama.Database) -> samyama.Database:
     return opened
 
 
-def test_every_value_comes_back_as_it_went(db: samyama.Database) -> None:
+def test_every_value_round_trips(db: samyama.Database) -> None:
     query = f"""CREATE p = (a:A {{x: 1}})<-[r:R]-() WITH * UNWIND {VALUES} AS x
         CALL user.read('RETURN $given', x) YIELD value
         WITH * WHERE x IS NOT NULL AND NOT (x = value AND x = user.same(x)) RETURN x"""
@@ -77,7 +77,7 @@ def test_every_value_comes_back_as_it_went(db: samyama.Database) -> None:
             ["user.scaled(number :: FLOAT, byFactor = 2 :: INTEGER) :: FLOAT"]),
     ],
 )  # fmt: skip
-def test_answers(db: samyama.Database, query: str, values: list[object]) -> None:
+def test_results(db: samyama.Database, query: str, values: list[object]) -> None:
     assert repr(db.execute(query).value()) == repr(values)
 
 
@@ -163,7 +163,7 @@ def test_a_function_cannot_query_the_database_that_calls_it() -> None:
         assert db.execute("RETURN test.ask(false)").value() == [1]
 
 
-def test_a_wrong_declaration_is_refused_and_the_others_stay(tmp_path: Path) -> None:
+def test_an_invalid_declaration_is_rejected_and_others_are_kept(tmp_path: Path) -> None:
     def one() -> int:
         return 1
 

@@ -1,4 +1,4 @@
-"""No option of the decorators lets user code answer for an entity as it was in an earlier call or attempt."""
+"""No decorator option lets user code return a stale result from an earlier call or attempt."""
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

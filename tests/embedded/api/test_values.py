@@ -1,4 +1,4 @@
-"""Values of Python on their way to the engine and back: nothing is rounded, nothing is guessed."""
+"""Python values round-trip through the engine without loss."""
 
 import datetime as dt
 from typing import Any
@@ -47,7 +47,7 @@ PLAIN = st.one_of(
 
 
 @given(PLAIN)
-def test_what_datetime_holds_comes_back_as_it_was(value: Any) -> None:
+def test_datetime_values_round_trip(value: Any) -> None:
     back = there_and_back(value)
     assert back == value
     assert getattr(back, "tzinfo", None) == getattr(value, "tzinfo", None)
@@ -90,12 +90,12 @@ def test_a_timedelta_is_a_duration(value: dt.timedelta) -> None:
     assert dt.timedelta(days=days, seconds=seconds, microseconds=nanoseconds // 1000) == value
 
 
-def test_an_entity_is_no_parameter() -> None:
+def test_an_entity_is_rejected_as_a_parameter() -> None:
     with pytest.raises(TypeError, match="element_id"):
         types.to_parts(types.Node(1, "4:x:1", ["L"], {}))
 
 
-def test_failures_find_their_class() -> None:
+def test_failures_map_to_exception_classes() -> None:
     cases = {
         "Neo.TransientError.Transaction.Outdated": TransientError,
         "Neo.ClientError.Schema.ConstraintValidationFailed": ConstraintError,

@@ -1,4 +1,4 @@
-"""What a query gave, in one form for the engine and the reference: columns, rows or an error, the graph, counters."""
+"""A common result format for the engine and the reference: columns, rows or error, graph state and counters."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ __all__ = [
     "user_statement",
 ]
 
-#: A graph up to the ids of what a query made: a multiset of what each entity looks like from where it stands.
+#: A graph modulo the ids of new entities: the multiset of each entity's neighbourhood signature.
 GraphForm = Counter[Hashable]
 
-#: A check is worth so many rows and so long of the engine: past it there is no verdict.
+#: Row and time limits, beyond which a check is inconclusive.
 ROWS_MAX, TIMEOUT_MS = 1_000, 2_000
-#: Codes of a limit that was reached: no verdict.
+#: Resource limit errors, which are inconclusive.
 ENDED = (
     "Neo.ClientError.Transaction.TransactionTimedOut",
     "Neo.ClientError.Transaction.TransactionTimedOutClientConfiguration",
@@ -49,7 +49,7 @@ _ALL_RELATIONSHIPS = "MATCH ()-[r]->() RETURN r, id(startNode(r)) AS s, id(endNo
 
 @dataclass
 class Answer:
-    """``error``: type, phase, detail; None if there was none."""
+    """The outcome of a query. ``error`` is (type, phase, detail), or None."""
 
     columns: list[str] = field(default_factory=list)
     rows: list[tuple[Canonical, ...]] = field(default_factory=list)
@@ -62,7 +62,7 @@ class Answer:
 def graph_form(
     nodes: Mapping[int, Hashable], relationships: list[tuple[int, int, Hashable]]
 ) -> GraphForm:
-    """Colours by rounds: an entity looks as its own form and what stands around it, three steps far."""
+    """Compute entity signatures by three rounds of colour refinement."""
     colours = {id: hash(form) for id, form in nodes.items()}
     for _ in range(3):
         around: dict[int, list[Hashable]] = {id: [] for id in nodes}
@@ -86,7 +86,7 @@ class Oracle:
         self.numbers = _numbers(outcome.rows[0])
 
     def number_by_id(self) -> None:
-        """Entities are known by their place in the order in which they were made."""
+        """Number the entities in creation order."""
         self.numbers = {
             "node": {id: at for at, id in enumerate(sorted(self.graph.nodes))},
             "relationship": {id: at for at, id in enumerate(sorted(self.graph.relationships))},
@@ -95,7 +95,7 @@ class Oracle:
     def ask(
         self, text: str, parameters: Mapping[str, Any] | None = None, *, writes: bool = False
     ) -> Answer:
-        """Raises: TooSlow: enumerating would take too long; there is no verdict."""
+        """Raises: TooSlow: enumerating would take too long, so the check is inconclusive."""
         try:
             outcome = run(self.graph, text, parameters, steps_max=self.steps_max)
         except CypherFailure as failure:
@@ -131,7 +131,7 @@ def user_statement(name: str) -> str:
 
 
 def role_statements(name: str, privileges: Sequence[str]) -> list[str]:
-    """What makes a role with these GRANT and DENY statements, for the user of the same name."""
+    """Return statements that create a role with these privileges, for the user of the same name."""
     return [
         f"CREATE OR REPLACE ROLE {name}",
         f"GRANT ROLE {name} TO {name}",
@@ -153,7 +153,7 @@ class Engine:
             settings=Settings(log=Log(level="error"), storage=Storage(entity_id_min=entity_id_min))
         )
         self.numbers: dict[str, dict[int, int]] = {"node": {}, "relationship": {}}
-        #: Answers given, and those of them that had rows.
+        #: The number of results, and of non-empty ones.
         self.answered = self.with_rows = 0
         self._users: set[str] = set()
         self._prepared: set[str] = set()
@@ -171,7 +171,7 @@ class Engine:
         self.numbers = _numbers(record.data())
 
     def number_by_id(self) -> None:
-        """Entities are known by their place in the order in which they were made."""
+        """Number the entities in creation order."""
         nodes = [record[0].id for record in self._set_up(_ALL_NODES)]
         relationships = [record[0].id for record in self._set_up(_ALL_RELATIONSHIPS)]
         self.numbers = {
@@ -182,7 +182,7 @@ class Engine:
     def ask(
         self, text: str, parameters: Mapping[str, Any] | None = None, *, user: str | None = None
     ) -> Answer:
-        """A query that only reads. ``user``: on whose behalf it runs; None: without restriction."""
+        """Run a read-only query as ``user``, or unrestricted if None."""
         try:
             session = self.database.session(impersonated_user=user)
             return self._answer(session.run(timed(text), parameters))
@@ -190,7 +190,7 @@ class Engine:
             return _failed(error)
 
     def set_role(self, name: str, privileges: Sequence[str]) -> None:
-        """Make a role with these GRANT and DENY statements, and a user of the same name who has it."""
+        """Create a role with these GRANT and DENY statements, and a user of the same name with that role."""
         if name not in self._users:
             # Hashing the password takes longer than everything else here.
             self._set_up(user_statement(name)).consume()
@@ -206,7 +206,7 @@ class Engine:
                 self._prepared.add(statement)
 
     def try_write(self, text: str, parameters: Mapping[str, Any] | None = None) -> Answer:
-        """A query in a transaction that is rolled back once the graph was looked at."""
+        """Run a write, capture the graph, and roll back."""
         with self.database.session().begin_transaction(timeout=TIMEOUT_MS / 1_000) as transaction:
             try:
                 answer = self._answer(transaction.run(text, parameters))
@@ -218,7 +218,7 @@ class Engine:
         return answer
 
     def write(self, text: str, parameters: Mapping[str, Any] | None = None) -> Answer:
-        """A query that commits. The graph has to be loaded again behind it."""
+        """Run and commit a write. The graph must be reloaded afterwards."""
         try:
             answer = self._answer(self.database.execute(timed(text), parameters))
         except SamyamaError as error:
@@ -248,7 +248,7 @@ class Engine:
 
 
 def _failed(error: SamyamaError) -> Answer:
-    """Raises: TooSlow: it was ended by a limit."""
+    """Raises: TooSlow: a limit was reached."""
     if error.code in ENDED:
         raise StepLimitExceeded from None
     told = (error.error_type, error.phase, error.detail)

@@ -1,8 +1,8 @@
-"""Values of the engine and of the reference interpreter in one form, in which they can be compared.
+"""A canonical form for comparing values of the engine and the reference interpreter.
 
-A value is a tuple that begins with its type. Entities carry the number under which the generated graph knows them
-(none if the query made them), labels and properties. ``-0.0`` is ``0.0`` and NaN is NaN. What a query leaves open is
-forgiven: the order within bags, and in the last digits how a float was summed.
+A value is a tuple that begins with its type. Entities carry their number in the generated graph (none if the query
+created them), labels and properties. ``-0.0`` is ``0.0`` and NaN is NaN. Unspecified details are ignored: the order
+within bags, and float rounding.
 """
 
 from __future__ import annotations
@@ -110,18 +110,18 @@ def from_reference(value: Any, numbers: Numbers) -> Canonical:
             return "duration", value.months, value.days, value.seconds, value.nanoseconds
         case Point():
             return "point", value.srid, value.x, value.y, value.z
-    raise AssertionError(f"no value of the reference: {value!r}")
+    raise AssertionError(f"not a reference value: {value!r}")
 
 
 def as_bag(value: Canonical) -> Canonical:
-    """A list of open order."""
+    """Normalize a list whose order is unspecified."""
     if value[0] != "list":
         return value
     return ("bag", *sorted(value[1:], key=repr))
 
 
 def _close(a: Canonical, b: Canonical, *, mixed: bool) -> bool:
-    """Equal but for the last digits of floats; ``mixed``: an integer may stand for an equal float."""
+    """Compare with a float tolerance. With ``mixed``, an integer matches an equal float."""
     if a == b:
         return True
     if not (isinstance(a, tuple) and isinstance(b, tuple)):
@@ -144,7 +144,7 @@ def rows_differ(
     ordered: bool,
     mixed: bool = False,
 ) -> bool:
-    """As multisets, or in order."""
+    """Compare rows as multisets, or in order."""
     if len(left) != len(right):
         return True
     if ordered:

@@ -20,7 +20,7 @@ def _judge(query: Query, engine: Answer, reference: Answer) -> Fault | None:
 
 
 class Reads:
-    """Columns, rows as a multiset (or in order), and that nothing fails."""
+    """Reads must succeed, with matching columns and rows."""
 
     name, weight = "differential_reads", 40
 
@@ -33,7 +33,7 @@ class Reads:
 
 
 class Risky(Reads):
-    """As above, for queries that may divide by zero, overflow or meet values of wrong types."""
+    """Queries that may raise division-by-zero, overflow or type errors."""
 
     name, weight = "differential_risky", 5
 
@@ -42,7 +42,7 @@ class Risky(Reads):
 
 
 class Cypher25(Reads):
-    """As above, for queries with the clauses and modes that Cypher 25 has added."""
+    """Queries with the clauses and path modes of Cypher 25."""
 
     name, weight = "differential_cypher25", 12
 
@@ -51,7 +51,7 @@ class Cypher25(Reads):
 
 
 class Writes:
-    """Rows, counters, and the graph afterwards; in a transaction that is rolled back, or by the writer."""
+    """Compares rows, counters and the final graph, for rolled-back and for committed writes."""
 
     name, weight = "differential_writes", 20
 
@@ -62,7 +62,7 @@ class Writes:
         reference = bench.oracle.ask(query.text, writes=query.writes)
         if choices.chance(25):
             engine = bench.engine
-            # Before the write: if its answer is too long, it has changed the graph nevertheless.
+            # Do this first: the write changes the graph even if its result exceeds the limit.
             bench.spoiled()
             answer = engine.write(query.text)
         else:

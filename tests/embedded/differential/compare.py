@@ -1,4 +1,4 @@
-"""Do the engine and the reference agree on a query? If not: how they differ, in a word and in full."""
+"""Compares the results of the engine and the reference, and describes any difference."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.support.generators.queries import Query
 
 __all__ = ["Difference", "compare"]
 
-#: Where these stand, which of several equivalent values is kept is open: 1 or 1.0.
+#: These constructs may keep any of several equivalent values, such as 1 or 1.0.
 _KEEPS_ONE = re.compile(
     r"DISTINCT|UNION\b(?! ALL)|\b(?:min|max|count|sum|avg|collect)\(", re.IGNORECASE
 )
@@ -54,10 +54,10 @@ def _difference(query: Query, engine: Answer, reference: Answer) -> str | None:
 
 
 def _errors(query: Query, engine: Answer, reference: Answer) -> str | None:
-    """A query that cannot fail must not.
+    """Compare the errors. A query that was generated as safe must not fail.
 
-    One that can may fail in one and not in the other if it fails while it runs: which rows, and which side of an AND,
-    are looked at first is open. So is how early a wrong type is seen.
+    A risky query may fail at run time on one side only, because row order, operand order and the timing of type
+    checks are unspecified.
     """
     found = [error for error in (engine.error, reference.error) if error is not None]
     if query.risky and all(_is_open(error) for error in found):
@@ -65,7 +65,7 @@ def _errors(query: Query, engine: Answer, reference: Answer) -> str | None:
     if len(found) == 1:
         return "error"
     if any(error[2] == "DeleteConnectedNode" for error in found):
-        # It is found when the statement ends: whether another is met before that may depend on the order of rows.
+        # It is detected at the end of the statement, so another error may come first, depending on row order.
         return None if all(map(_is_open, found)) else "kind of error"
     return None if found[0][:2] == found[1][:2] else "kind of error"
 

@@ -1,4 +1,4 @@
-"""Answers as tables that a person can read, and that stay the same from run to run."""
+"""Renders results as readable, deterministic tables."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def _entity(number: int | None, names: str, properties: tuple[tuple[str, Canonic
 
 
 def table(answer: Answer, *, ordered: bool = False) -> str:
-    """Rows in order, or sorted where their order is open."""
+    """Rows in order, or sorted where their order is unspecified."""
     if answer.error is not None:
         error_type, phase, _ = answer.error
         return f"{error_type} at {phase}\n"

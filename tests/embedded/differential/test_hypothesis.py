@@ -1,4 +1,4 @@
-"""Hypothesis drives the generators: engine against reference, with its own way to explore and to simplify."""
+"""Differential tests of the engine against the reference, with Hypothesis for exploration and shrinking."""
 
 from __future__ import annotations
 

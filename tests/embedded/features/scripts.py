@@ -1,11 +1,11 @@
-"""Feature scripts: a page of Markdown that says what a feature is and shows it, run as it stands.
+"""Feature scripts: executable Markdown pages that describe and demonstrate a feature.
 
-A script is `# Area: feature`, one sentence for the table, and then pairs of fenced blocks: `cypher` (one statement, or
-several that end in `;`; lines `:param name => expression` before it, `:warnings` for what the summary warns of instead
-of the rows) and `result` (a table, counters, or the error).
-One fresh embedded database per script. `--update` writes the results anew; whoever does so reads the difference.
+A script is `# Area: feature`, one sentence for the table, and then pairs of fenced blocks: `cypher` (one statement,
+or several that end in `;`; lines `:param name => expression` before it, `:warnings` to show the warnings instead of
+the rows) and `result` (a table, counters, or the error). One fresh embedded database per script. `--update`
+regenerates the results; review the diff.
 
-Not here: order. A query whose order matters says ORDER BY, others are compared as they come.
+Rows are compared in the order returned, so use ORDER BY where order matters.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ class Script:
         return next(line for line in self.text.splitlines()[1:] if line.strip())
 
     def run(self) -> str:
-        """The text with every result as it is now."""
+        """Return the script with current results."""
         with samyama.open(settings=SETTINGS) as db:
 
             def run(block: Block) -> list[Block]:
@@ -100,7 +100,7 @@ def parameters_of(source: str) -> tuple[str, dict[str, str]]:
 
 
 def _warning(status: dict[str, Any]) -> list[str]:
-    """A status that is not the outcome; where it stands, and what is said."""
+    """Format a notification with its position and message."""
     if "title" not in status:
         return []
     record = status["diagnostic_record"]
@@ -125,7 +125,7 @@ def _table(keys: list[str], rows: list[tuple[Any, ...]]) -> Iterator[str]:
 
 
 def _plan(plan: dict[str, Any], depth: int = 0) -> list[str]:
-    """Operators with rows and hits; time differs from run to run, so only that it is there is shown."""
+    """Format operators with rows and hits. Times vary, so only their presence is shown."""
     if not plan:
         return []
     arguments = plan.get("args", {})
@@ -137,7 +137,7 @@ def _plan(plan: dict[str, Any], depth: int = 0) -> list[str]:
 
 
 def literal(value: Any) -> str:
-    """A value as Cypher writes it; properties by name, labels by name."""
+    """Format a value as Cypher, with sorted properties and labels."""
     match value:
         case None:
             return "null"
@@ -192,7 +192,7 @@ def load_all() -> list[Script]:
 
 
 def table_of_features() -> str:
-    """`docs/cypher/features.md`, from the scripts as they stand: what their results say decides the third column."""
+    """Render `docs/cypher/features.md`. The support column is derived from the scripts' results."""
     lines = [
         "# Cypher beyond the openCypher TCK",
         "",

@@ -1,4 +1,4 @@
-"""What `apoc.export.*` writes is read back as the same graph. `against_neo4j/cases` compares both with APOC."""
+"""Graphs round-trip through `apoc.export.*` and import. `against_neo4j/cases` compares both with APOC."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from samyama._cypher.statements import Splitter
 from samyama._engine.config.schema import Limits, Load, Settings
 from samyama.errors import ClientError
 
-#: Characters that mean something in one of the formats.
+#: Characters that are special in one of the formats.
 NAMES = st.one_of(
     st.sampled_from(["UNIQUE IMPORT ID", "UNIQUE IMPORT LABEL"]),
     st.sampled_from(["label", "labels", "label_", "_id", "properties", "key", "\\u0060", "]]>"]),

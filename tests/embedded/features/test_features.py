@@ -1,4 +1,4 @@
-"""Runs the feature scripts, and keeps the table in docs/cypher/features.md equal to what they say."""
+"""Runs the feature scripts, and keeps the table in docs/cypher/features.md in sync with them."""
 
 from __future__ import annotations
 
@@ -19,6 +19,6 @@ def test_the_table_of_features_is_current(update: bool) -> None:
     markdown.compare(ROOT / "docs/cypher/features.md", table_of_features(), update)
 
 
-def test_every_script_shows_something() -> None:
+def test_every_script_has_an_example() -> None:
     empty = [script.path.name for script in SCRIPTS if script.text.count("```cypher") == 0]
     assert not empty, f"scripts without a query: {empty}"

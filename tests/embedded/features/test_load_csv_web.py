@@ -1,4 +1,4 @@
-"""LOAD CSV over http and https, from a real server on loopback: what is read, and everything that is not."""
+"""LOAD CSV over HTTP and HTTPS, against a real loopback server."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def value(database: samyama.Database, query: str, **parameters: Any) -> Any:
     return record[0]
 
 
-def test_rows_of_an_address(database: samyama.Database, server: Web) -> None:
+def test_rows_are_loaded_from_a_url(database: samyama.Database, server: Web) -> None:
     for path in ("/data/people.csv", "/data/deep/people.csv?day=1", "/data/moved"):
         rows = database.execute(
             "LOAD CSV WITH HEADERS FROM $url AS row RETURN row.name, linenumber(), file()",
@@ -67,14 +67,14 @@ def test_rows_of_an_address(database: samyama.Database, server: Web) -> None:
     assert not {"cookie", "authorization"} & set(asked)
 
 
-def test_rows_that_come_in_many_chunks(server: Web) -> None:
+def test_chunked_response(server: Web) -> None:
     load = Load(csv_web_allowed=(server.url("/data/"),), csv_web_timeout_ms=600_000)
     with samyama.open(settings=Settings(load=load)) as database:
         query = "LOAD CSV FROM $url AS row RETURN count(*)"
         assert value(database, query, url=server.url("/data/chunked.csv")) == 50_000
 
 
-def test_a_write_is_done_once_with_what_was_read(database: samyama.Database, server: Web) -> None:
+def test_loaded_rows_are_written_once(database: samyama.Database, server: Web) -> None:
     url = server.url("/data/people.csv?write")
     query = "LOAD CSV WITH HEADERS FROM $url AS row CREATE (:Person {id: row.id})"
     counters = database.execute(query, url=url).consume().counters
@@ -89,7 +89,7 @@ def test_a_write_is_done_once_with_what_was_read(database: samyama.Database, ser
     assert server.paths.count("/data/people.csv?write") == 3, "each fetched it once"
 
 
-def test_what_is_not_allowed_is_not_asked_for(database: samyama.Database, server: Web) -> None:
+def test_a_disallowed_url_is_not_requested(database: samyama.Database, server: Web) -> None:
     before = len(server.paths)
     for url in (
         server.url("/secret/people.csv"),
@@ -107,7 +107,7 @@ def test_what_is_not_allowed_is_not_asked_for(database: samyama.Database, server
     assert len(server.paths) == before
 
 
-def test_redirects_lead_only_to_what_is_allowed(database: samyama.Database, server: Web) -> None:
+def test_redirects_must_stay_within_the_allow_list(database: samyama.Database, server: Web) -> None:
     before = len(server.paths)
     said = refusal(database, server.url("/data/out"))
     assert f"`{server.url('/data/out')}` was redirected there" in said
@@ -128,7 +128,7 @@ def test_redirects_lead_only_to_what_is_allowed(database: samyama.Database, serv
     ],
 )
 @pytest.mark.parametrize("writes", [False, True], ids=["read", "write"])
-def test_what_cannot_be_read_to_its_end_changes_nothing(
+def test_an_incomplete_download_changes_nothing(
     database: samyama.Database, server: Web, path: str, said: str, writes: bool
 ) -> None:
     query = (
@@ -141,7 +141,7 @@ def test_what_cannot_be_read_to_its_end_changes_nothing(
     assert value(database, "MATCH (h:Half) RETURN count(*)") == 0
 
 
-def test_a_server_that_is_not_there() -> None:
+def test_unreachable_server() -> None:
     with web() as gone:
         url = gone.url("/data/people.csv")
         load = Load(csv_web_allowed=(gone.url("/"),))
@@ -149,8 +149,8 @@ def test_a_server_that_is_not_there() -> None:
         assert "Cannot read" in refusal(other, url)
 
 
-def test_a_transaction_ends_when_its_time_is_up(server: Web) -> None:
-    """Its own limit, not the longer one of addresses."""
+def test_the_transaction_timeout_applies(server: Web) -> None:
+    """It takes precedence over the longer download timeout."""
     server.go_on.clear()
     load = Load(csv_web_allowed=(server.url("/data/"),), csv_web_timeout_ms=60_000)
     limits = Limits(query_timeout_ms=700)
@@ -164,8 +164,8 @@ def test_a_transaction_ends_when_its_time_is_up(server: Web) -> None:
             assert caught.value.code.startswith("Neo.ClientError.Transaction.TransactionTimedOut")
 
 
-def test_nobody_waits_for_a_slow_server(server: Web) -> None:
-    """A write that waits for its rows is not in the way of others, and sees what they did: it gets through at last."""
+def test_a_slow_server_does_not_block_other_writes(server: Web) -> None:
+    """A write that waits for rows does not block others. It sees their changes and eventually commits."""
     load = Load(csv_web_allowed=(server.url("/data/"),), csv_web_timeout_ms=60_000)
     server.go_on.clear()
     with samyama.open(settings=Settings(load=load)) as database:
@@ -193,7 +193,7 @@ def test_nobody_waits_for_a_slow_server(server: Web) -> None:
 
 
 @pytest.mark.cluster
-def test_the_leader_fetches_for_who_forwards(server: Web) -> None:
+def test_the_leader_fetches_for_a_forwarded_statement(server: Web) -> None:
     settings = {"load": {"csv_web_allowed": [server.url("/data/")]}}
     with Cluster(3, settings=settings) as cluster:
         with cluster.driver(cluster.followers()[0]) as driver:
@@ -210,12 +210,12 @@ def tls_of(authority: trustme.CA, *names: str) -> ssl.SSLContext:
 
 
 @pytest.mark.cluster
-def test_https_is_read_from_whom_the_machine_trusts(
+def test_https_requires_a_trusted_certificate(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     known = trustme.CA()
     known.cert_pem.write_to_path(str(tmp_path / "known.pem"))
-    # Where the node's TLS looks for the machine's certificates.
+    # The location of the system trust store.
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "known.pem"))
     with (
         web(tls_of(known, "127.0.0.1")) as good,

@@ -1,4 +1,4 @@
-"""How deep and how long an expression may be: ten times what people write; beyond that an error, never a crash."""
+"""Expression depth and length limits are generous, and exceeding them is an error rather than a crash."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from samyama.errors import SamyamaError
 
 LEVELS, LINKS = 600, 2_000
 
-#: Text and the value of its only column.
+#: A query and the value of its only column.
 DEEP: dict[str, tuple[str, object]] = {
     "parentheses": ("(" * LEVELS + "1" + ")" * LEVELS, 1),
     "sums to the right": ("(1 + " * LEVELS + "1" + ")" * LEVELS, LEVELS + 1),
@@ -32,7 +32,7 @@ DEEP: dict[str, tuple[str, object]] = {
     "items": ("size([" + ", ".join(["1"] * LINKS) + "])", LINKS),
 }
 
-#: Each is opened again and again, and never closed.
+#: Each is opened repeatedly and never closed.
 ENDLESS = [
     "(",
     "[",
@@ -54,13 +54,13 @@ def db() -> samyama.Database:
 
 
 @pytest.mark.parametrize("name", DEEP)
-def test_deep_and_long_expressions_have_their_value(db: samyama.Database, name: str) -> None:
+def test_deep_and_long_expressions_evaluate(db: samyama.Database, name: str) -> None:
     text, value = DEEP[name]
     assert db.execute(f"RETURN {text} AS value").value() == [value]
 
 
 @pytest.mark.parametrize("opening", ENDLESS)
-def test_what_nests_without_end_is_refused_by_name(db: samyama.Database, opening: str) -> None:
+def test_unbounded_nesting_is_rejected(db: samyama.Database, opening: str) -> None:
     with pytest.raises(SamyamaError, match="levels deep"):
         db.execute("RETURN " + opening * 20_000)
     assert db.execute("RETURN 1 AS one").value() == [1]

@@ -39,7 +39,7 @@ def _shortest(trails: list[Trail], lengths: int) -> list[Trail]:
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_paths_are_those_of_brute_force(seed: int) -> None:
+def test_paths_match_brute_force(seed: int) -> None:
     draw = random.Random(seed)
     nodes = draw.randint(2, 6)
     edges = [(draw.randrange(nodes), draw.randrange(nodes)) for _ in range(draw.randint(1, 9))]

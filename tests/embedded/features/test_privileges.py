@@ -14,7 +14,7 @@ from samyama._cypher.privileges import COMMANDS, PRIVILEGES, Privilege
 from samyama._cypher.procedures import shown
 from samyama._engine.procedures import built_in
 
-#: What stands behind the words of a privilege, by what it takes. Some names need backticks.
+#: The qualifiers that follow each kind of privilege. Some names need backticks.
 BEHIND = {
     "properties": "{name, `first name`}",
     "labels": "Person, `Old ``Person`",
@@ -32,7 +32,7 @@ PLACES = {
 
 
 def grants(privilege: Privilege) -> list[str]:
-    """The commands that grant a privilege in each place, with and without names of elements."""
+    """The commands that grant a privilege in each scope, with and without element names."""
     behind = "".join(text for kind, text in BEHIND.items() if kind in privilege.takes)
     elements = ["", "NODES Person, `Old Person`", "ELEMENTS *"]
     return [
@@ -50,7 +50,7 @@ def commands(db: samyama.Database, how: str) -> list[str]:
     return [row[0] for row in db.execute(f"SHOW ROLE tested PRIVILEGES AS {how}")]
 
 
-def test_every_privilege_is_shown_as_the_command_that_makes_it() -> None:
+def test_every_privilege_is_shown_as_the_command_that_grants_it() -> None:
     with samyama.open() as db, samyama.open() as copy:
         for one in (db, copy):
             one.execute("CREATE ROLE tested")
@@ -70,7 +70,7 @@ def test_every_privilege_is_shown_as_the_command_that_makes_it() -> None:
         assert rows(db) == []
 
 
-def test_requirements_name_what_exists() -> None:
+def test_requirements_refer_to_existing_names() -> None:
     """Each action can be granted, and each command and procedure of the tables exists."""
     granted = {one.action for one in PRIVILEGES}
     of_show = {thing: one.requires for thing, one in shown.SHOWN.items()}
@@ -100,7 +100,7 @@ def test_requirements_name_what_exists() -> None:
         ),
     ],
 )
-def test_plans_say_what_a_user_must_be_allowed(text: str, requires: list[tuple[str, str]]) -> None:
+def test_plans_list_their_required_privileges(text: str, requires: list[tuple[str, str]]) -> None:
     assert compile_plan(text, registry=built_in()).requires == requires
 
 

@@ -1,4 +1,4 @@
-"""What SHOW FUNCTIONS and SHOW PROCEDURES tell is held to what can be called."""
+"""SHOW FUNCTIONS and SHOW PROCEDURES match what can be called."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from samyama._engine.config.schema import Procedures, Settings
 from samyama._engine.procedures import built_in
 from samyama.errors import QueryError
 
-#: Read by the planner as something else than a function of the executor.
+#: Compiled to something other than an executor function.
 REWRITTEN = {"exists", "file", "linenumber"}
 
 
@@ -28,9 +28,9 @@ NEEDED = {
     "coordinateType": "FLOAT32",
     "metric": "EUCLIDEAN",
 }
-#: What functions that see nulls make of them.
+#: The results of functions that do not propagate null.
 OF_NULL = (None, 0, [], [1], "NULL", "null", False, True, -1, {}, {"k": None})
-#: The arguments of the procedures for which any values of the right types do not do.
+#: Arguments for procedures that need specific values.
 SPECIAL_ARGUMENTS = {
     "apoc.load.json": "'file:///shops.json'",
     "apoc.import.json": "'file:///graph.json'",
@@ -62,7 +62,7 @@ SPECIAL_ARGUMENTS = {
 }
 
 
-def test_every_function_of_the_executor_is_in_the_table_and_takes_as_many_arguments() -> None:
+def test_every_executor_function_is_listed_with_the_same_arity() -> None:
     implemented = dict(_core.functions())
     told = {
         name: (one.least, one.most)
@@ -94,7 +94,7 @@ def test_every_function_runs() -> None:
                     assert count == 0 or found in OF_NULL, one.name
 
 
-def test_every_name_of_apoc_is_compared_with_the_real_one() -> None:
+def test_every_apoc_name_is_compared_with_real_apoc() -> None:
     statements = "".join(case.line for file in case_files() for case in file.cases)
     names = [one.name for one in (*BY_NAME.values(), *built_in().all())]
     missing = [name for name in names if name.startswith("apoc.") and f"{name}(" not in statements]
@@ -106,7 +106,7 @@ def test_the_edition_is_a_setting() -> None:
         assert db.execute("CALL dbms.components() YIELD edition").values() == [["community"]]
 
 
-def test_every_procedure_answers() -> None:
+def test_every_procedure_runs() -> None:
     arguments = {
         "STRING": "'x'",
         "INTEGER": "1",

@@ -29,7 +29,7 @@ def _id_of(db: samyama.Database, start: str) -> str:
     raise AssertionError("the statement was not shown among the transactions")
 
 
-def test_a_long_query_is_shown_and_ended() -> None:
+def test_a_long_query_is_shown_and_terminated() -> None:
     with samyama.open() as db:
         errors: list[SamyamaError] = []
 
@@ -49,7 +49,7 @@ def test_a_long_query_is_shown_and_ended() -> None:
         assert [error.code for error in errors] == ["Neo.ClientError.Transaction.Terminated"]
 
 
-def test_an_idle_transaction_is_ended_and_its_session_can_go_on() -> None:
+def test_a_session_is_usable_after_its_idle_transaction_is_terminated() -> None:
     with samyama.open() as db:
         session = db.session()
         transaction = session.begin_transaction()

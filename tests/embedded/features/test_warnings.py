@@ -66,14 +66,14 @@ def test_warnings_are_gql_status_and_notifications(cluster: Cluster, role: str) 
         ({"notifications_disabled_classifications": ["DEPRECATION", "PERFORMANCE"]}, ["01N50"]),
     ],
 )
-def test_a_client_says_what_it_wants(
+def test_a_client_can_filter_notifications(
     cluster: Cluster, settings: dict[str, Any], left: list[str]
 ) -> None:
     with cluster.driver(cluster.leader(), **settings) as driver:
         assert sorted(status.gql_status for status in _statuses(_summary(driver))) == left
 
 
-def test_a_write_and_an_explained_query_are_warned_of_too(cluster: Cluster) -> None:
+def test_writes_and_explain_also_return_warnings(cluster: Cluster) -> None:
     with cluster.driver(cluster.followers()[0]) as driver:
         write = "MATCH (a:Person {name: $name}), (b:Nobody) CREATE (a)-[:KNOWS]->(b)"
         for query in (write, f"EXPLAIN {write}"):

@@ -1,4 +1,4 @@
-"""A web server on loopback for LOAD CSV: good answers, bad ones, slow ones, and what it was asked."""
+"""A loopback web server for LOAD CSV, with valid, invalid and slow responses."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ PEOPLE = b"id,name\n1,Ada\n2,Bob\n"
 
 
 class Web:
-    """``paths``: what was asked for, in order."""
+    """``paths`` records the requests in order."""
 
     def __init__(self, server: ThreadingHTTPServer, scheme: str) -> None:
         self.scheme = scheme
         self.port = server.server_address[1]
         self.paths: list[str] = []
         self.headers: list[dict[str, str]] = []
-        #: Set by the test: the answers for further paths.
+        #: Set by the test: the responses for additional paths.
         self.pages: dict[str, bytes] = {}
         #: Set by the test: /slow waits for it half way.
         self.go_on = threading.Event()
@@ -104,7 +104,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.end_headers()
 
     def log_message(self, format: str, *args: object) -> None:
-        """Nobody reads it."""
+        """Suppress logging."""
 
 
 class _Server(ThreadingHTTPServer):
@@ -112,11 +112,11 @@ class _Server(ThreadingHTTPServer):
     tls: ssl.SSLContext | None = None
 
     def finish_request(self, request: Any, client_address: Any) -> None:
-        """In the connection's own thread: the greeting may take its time, or never come."""
+        """Runs in the connection's thread, because the TLS handshake may stall."""
         if self.tls is None:
             super().finish_request(request, client_address)
             return
-        # A client that does not trust us goes.
+        # The client rejected our certificate.
         with (
             contextlib.suppress(OSError),
             self.tls.wrap_socket(request, server_side=True) as secured,
@@ -126,7 +126,7 @@ class _Server(ThreadingHTTPServer):
 
 @contextlib.contextmanager
 def web(tls: ssl.SSLContext | None = None) -> Iterator[Web]:
-    """``tls``: with its certificate; otherwise plain http."""
+    """Serve HTTPS if ``tls`` is given, otherwise HTTP."""
     handler = type("Handler", (_Handler,), {})
     server = _Server(("127.0.0.1", 0), handler)
     server.tls = tls

@@ -1,6 +1,6 @@
 """``make long NAME=fulltext``: compares generated full-text searches with Neo4j's.
 
-The seed 0 also keeps Neo4j's answers for the tests.
+Seed 0 also records Neo4j's results for the tests.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ def main() -> int:
         ANSWERS.write_text("".join(lines[:KEPT]), "utf-8")
     answers = [*theirs.values()]
     print(
-        f"{len(answers)} searches; Neo4j refuses {answers.count(None)}, and finds nothing for {answers.count([])}"
+        f"{len(answers)} searches; Neo4j rejects {answers.count(None)}, and finds nothing for {answers.count([])}"
     )
     print(f"The same: {dict(same)}")
     return int(wrong > 0 or same["first hit"] < 0.95 * len(answers))

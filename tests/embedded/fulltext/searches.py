@@ -1,4 +1,4 @@
-"""Generates texts and full-text queries, with the words and signs on which search engines tend to differ."""
+"""Generates documents and full-text queries, with the words and punctuation on which search engines tend to differ."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any
 
 __all__ = ["ANSWERS", "SEARCH", "digest", "is_fuzzy", "queries", "setup"]
 
-#: What Neo4j has answered for the seed 0.
+#: Neo4j's recorded results for seed 0.
 ANSWERS = Path(__file__).with_name("neo4j.jsonl")
 SEARCH = "CALL db.index.fulltext.queryNodes('texts', $text) YIELD node, score RETURN node.id, score"
 _WORDS = Path(__file__).with_name("words.txt").read_text("utf-8").split()
@@ -42,7 +42,7 @@ def _texts(seed: int) -> list[dict[str, Any]]:
 
 
 def setup(seed: int) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Yield the statements that create the texts: half of them before the index, and half afterwards."""
+    """Yield the statements that create the documents: half of them before the index, and half afterwards."""
     create, texts = "UNWIND $texts AS text CREATE (n:Text) SET n = text", _texts(seed)
     yield create, {"texts": texts[:200]}
     yield "CREATE FULLTEXT INDEX texts FOR (n:Text) ON EACH [n.title, n.body]", {}

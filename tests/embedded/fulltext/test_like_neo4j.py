@@ -11,7 +11,7 @@ import samyama
 from samyama.errors import ClientError
 
 
-def test_hits_and_scores_are_those_of_neo4j() -> None:
+def test_hits_and_scores_match_neo4j() -> None:
     with samyama.open() as database:
         for statement in setup(0):
             database.execute(*statement).consume()

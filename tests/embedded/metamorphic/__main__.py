@@ -1,6 +1,6 @@
-"""``python -m tests.embedded.metamorphic``: metamorphic and differential checks, as many as asked for.
+"""``python -m tests.embedded.metamorphic``: metamorphic and differential checks.
 
-Exit code: 0 no difference, 1 differences, 2 wrong use.
+Exit code: 0 no difference, 1 differences, 2 usage error.
 """
 
 from __future__ import annotations
@@ -26,16 +26,16 @@ PROGRESS_S = 10.0
 
 
 @click.command()
-@click.option("--checks", default=10_000, help="Stop after so many verdicts.")
-@click.option("--seconds", type=float, help="Stop after so long.")
-@click.option("--seed", default=1, help="The same seed makes the same cases.")
-@click.option("--from", "first", default=0, help="Go on behind this many cases of the seed.")
+@click.option("--checks", default=10_000, help="Stop after this many conclusive checks.")
+@click.option("--seconds", type=float, help="Time limit.")
+@click.option("--seed", default=1, help="Seed for the case generator.")
+@click.option("--from", "first", default=0, help="Skip this many cases.")
 @click.option("--jobs", default=1, help="Processes.")
-@click.option("--only", default="", help="Names of checks, joined by commas.")
-@click.option("--cluster", is_flag=True, help="Ask three processes too, leader and follower.")
+@click.option("--only", default="", help="Comma-separated check names.")
+@click.option("--cluster", is_flag=True, help="Also query the leader and a follower of a three-node cluster.")
 @click.option("--case", "case", type=int, help="Run this one case, and show it.")
 @click.option(
-    "--corpus", type=click.Path(path_type=Path), default=CORPUS, help="Where findings go."
+    "--corpus", type=click.Path(path_type=Path), default=CORPUS, help="Output directory for findings."
 )
 @click.option("--json", "report", type=click.Path(path_type=Path), help="The summary.")
 def main(
@@ -57,7 +57,7 @@ def main(
     unknown = set(names) - set(CHECKS)
     if unknown:
         known = ", ".join(CHECKS)
-        click.echo(f"no check is called {', '.join(sorted(unknown))}; there are: {known}", err=True)
+        click.echo(f"unknown check {', '.join(sorted(unknown))}; expected one of {known}", err=True)
         sys.exit(2)
     if case is not None:
         sys.exit(_one(seed, names, case))
@@ -125,7 +125,7 @@ class _Run:
         shown = self.began
         while not self._is_done():
             if all(not worker.is_alive() for worker in workers):
-                raise RuntimeError("all workers have ended before their time")
+                raise RuntimeError("all workers exited prematurely")
             try:
                 self._take(told.get(timeout=1.0))
             except queue.Empty:

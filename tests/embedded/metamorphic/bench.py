@@ -1,4 +1,4 @@
-"""What checks run on: one generated graph, loaded into engines as they are asked for, and into the reference."""
+"""The test bench: a generated graph, loaded on demand into the engines and the reference."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.support.generators.schema import KEYS, LABELS, TYPES
 
 __all__ = ["Bench"]
 
-#: A random check is worth so many steps of the reference interpreter.
+#: The reference interpreter's step budget for a random check.
 STEPS_MAX = 10_000
 INDEXES = [
     *(f"CREATE INDEX FOR (n:{label}) ON (n.{key})" for label in LABELS for key in KEYS),
@@ -21,7 +21,7 @@ INDEXES = [
 
 
 class Bench:
-    """``load`` puts a graph in place; each engine takes it when it is used."""
+    """``load`` sets the graph, and each engine loads it lazily."""
 
     def __init__(self) -> None:
         self.spec = GraphSpec()
@@ -36,7 +36,7 @@ class Bench:
         self._oracle = None
 
     def spoiled(self) -> None:
-        """A committed write has changed the graph: load it again before it is used."""
+        """Mark the graph for reloading after a committed write."""
         self._loaded.clear()
 
     @property
@@ -56,12 +56,12 @@ class Bench:
 
     @property
     def replanned(self) -> Engine:
-        """As ``indexed``, for plans that are made otherwise: no other check finds them in its cache."""
+        """Like ``indexed``, with a separate plan cache for altered plans."""
         return self._take("replanned", self.spec)
 
     @property
     def nodes(self) -> ThreeNodes:
-        """The same graph on a cluster of three processes, which starts when it is first asked for."""
+        """The same graph on a three-node cluster, which starts on first use."""
         if self._nodes is None:
             self._nodes = ThreeNodes()
         if "nodes" not in self._loaded:
@@ -86,7 +86,7 @@ class Bench:
         return self._engines[name]
 
     def take_counts(self) -> tuple[int, int]:
-        """Answers since the last call, and those of them that had rows."""
+        """Return the number of results since the last call, and of non-empty ones."""
         engines = self._engines.values()
         found = sum(e.answered for e in engines), sum(e.with_rows for e in engines)
         for engine in engines:

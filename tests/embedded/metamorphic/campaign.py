@@ -1,8 +1,7 @@
-"""Checks, one after the other, from a seed: a graph, some checks on it, the next graph.
+"""Runs a seeded sequence of checks on generated graphs.
 
-Every case has a number, and its number alone makes it: graph, check and query. The same checks with the same queries
-are run on some graphs, one after the other: a plan is made once, as in a server, and has to be right for all of them.
-A case that fails is made smaller, told as text, and given to whoever runs the campaign.
+A case's number determines its graph, check and query. Each query runs on several graphs, so its cached plan must be
+correct for all of them. A failing case is shrunk and reported to the caller.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ __all__ = ["LARGE_ROUND", "SMALL_ROUND", "Campaign", "Finding", "Round", "Tally"
 class Round:
     """Each of ``queries`` queries is checked on each of ``graphs`` graphs.
 
-    Making a query with its plans, or loading a graph, costs as much as ten checks. So large rounds are faster.
+    Generating and planning a query, or loading a graph, costs as much as ten checks. So large rounds are faster.
     """
 
     queries: int
@@ -47,13 +46,13 @@ class Round:
 
 
 SMALL_ROUND, LARGE_ROUND = Round(48, 8), Round(384, 32)
-#: What is decided for a case is drawn from streams of its own, so that one does not shift the others.
+#: Each aspect of a case has its own random stream, so that they stay independent.
 GRAPH_SALT, CHECK_SALT, QUERY_SALT, RUN_SALT = 1, 2, 3, 4
 
 
 @dataclass
 class Finding:
-    """``number``: of the case. ``graph`` and ``query`` as small as they could be made."""
+    """A failing case, with its minimized graph and query."""
 
     number: int
     check: str
@@ -63,7 +62,7 @@ class Finding:
 
     @property
     def signature(self) -> tuple[str, str, str]:
-        """Two findings that are alike have one."""
+        """The key for deduplicating findings."""
         first = self.fault.asked[0][1] if self.fault.asked else None
         return self.check, self.fault.what, "" if first is None else first.message[:30]
 
@@ -92,7 +91,7 @@ def _choices(seed: int, number: int, salt: int) -> Choices:
 
 
 class Campaign:
-    """``only``: names of the checks to take; all if there are none."""
+    """``only`` selects checks by name; empty means all."""
 
     def __init__(
         self,
@@ -106,26 +105,26 @@ class Campaign:
         self.round = round
         #: The checks and queries of the current round, by their first case.
         self._made: dict[int, tuple[Check, Query]] = {}
-        #: Queries of the current round that have reached a limit. They are left out on its other graphs.
+        #: Queries of the current round that have reached a limit. They are skipped on its other graphs.
         self._too_slow: set[str] = set()
         self.seed, self.on_finding, self.reduces = seed, on_finding, reduces
         self.checks: list[tuple[int, Check]] = [
             (check.weight, check) for check in CHECKS.values() if check.weight
         ]
         if only:
-            # What is asked for by name is taken even if it has no weight of its own.
+            # A check selected by name runs even if its weight is zero.
             self.checks = [(max(1, CHECKS[name].weight), CHECKS[name]) for name in only]
         self.tally = Tally()
         self.bench = Bench()
-        # An engine that does not start is no finding: it ends the campaign here.
-        assert self.bench.engine.ask("RETURN 1").error is None, "the engine answers"
+        # A startup failure aborts the campaign instead of becoming a finding.
+        assert self.bench.engine.ask("RETURN 1").error is None, "the engine responds"
         self._seen: Counter[tuple[str, str, str]] = Counter()
 
     def close(self) -> None:
         self.bench.close()
 
     def run(self, first: int, last: int, until: float = float("inf")) -> int:
-        """Cases ``first`` up to ``last``, or until the monotonic clock says so; the number after the last one done."""
+        """Run cases ``first`` to ``last``, or until the monotonic deadline. Return the next case number."""
         assert first % self.round.queries == 0, "cases on one graph stay together"
         number = first
         while number < last and time.monotonic() < until:
@@ -178,7 +177,7 @@ class Campaign:
             self._too_slow.add(query.text)
             raise NoVerdict from None
         except Exception as error:
-            # Loading a graph and looking at it stand under the limits too.
+            # The limits also apply to loading and inspecting a graph.
             if getattr(error, "code", None) in ENDED:
                 raise NoVerdict from None
             return Fault("exception: " + traceback.format_exc(limit=-2))
@@ -212,7 +211,7 @@ class Campaign:
         graph, query = finding.graph, finding.query
         if again(graph, query) is None:
             return finding
-        # Graphs first: what is small runs fast.
+        # Shrink the graph first, which speeds up the rest.
         graph = reduce_graph(graph, lambda one: again(one, query) is not None)
         if not (query.writes and len(query.clauses) == 2 and check.name == "write_twins"):
             text = reduce_query(
@@ -223,5 +222,5 @@ class Campaign:
             query = smaller if again(graph, smaller) is not None else query
         graph = reduce_graph(graph, lambda one: again(one, query) is not None)
         fault = again(graph, query)
-        assert fault is not None, "what was kept fails"
+        assert fault is not None, "the reduced case still fails"
         return Finding(finding.number, finding.check, graph, query, fault)

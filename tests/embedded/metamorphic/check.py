@@ -1,7 +1,6 @@
-"""A check: something that must hold for a query on a graph, whatever the query and the graph are.
+"""A check is a property that must hold for any query and graph.
 
-A check makes a query and says what is wrong with the answers to it and to what it derives from it. Both halves are
-apart, so that a query that fails can be made smaller and asked again.
+Generating the query is separate from verifying it, so that a failing query can be shrunk and rerun.
 """
 
 from __future__ import annotations
@@ -18,25 +17,25 @@ __all__ = ["Check", "Fault", "NoVerdict"]
 
 
 class NoVerdict(Exception):
-    """The check has nothing to say about this query: it does not apply, or the answer is left open."""
+    """The check is inconclusive: it does not apply, or the result is unspecified."""
 
 
 @dataclass
 class Fault:
-    """``what``: in a word. ``asked``: the queries in question with their answers, the first is the one to keep."""
+    """A violation. ``what`` is its kind; ``executed`` lists the queries and results, the primary one first."""
 
     what: str
     asked: list[tuple[str, Answer]] = field(default_factory=list)
 
 
 class Check(Protocol):
-    """``name`` is that of its file; ``weight``: how often it is taken; ``__doc__`` says why it must hold."""
+    """``name`` matches the file name, ``weight`` is the relative frequency, and ``__doc__`` gives the rationale."""
 
     name: str
     weight: int
 
     def make(self, choices: Choices) -> Query:
-        """A query to check."""
+        """Generate a query to check."""
         ...
 
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:

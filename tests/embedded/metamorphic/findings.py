@@ -1,4 +1,4 @@
-"""A finding as text: what was asked, what came, and a page for the corpus of regressions."""
+"""Formats a finding as a report and as a regression case."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def _shown(answer: Answer) -> str:
 
 
 def _wrong_query(finding: Finding) -> tuple[str, Answer] | None:
-    """The query whose answer is not the reference's, with the right answer."""
+    """Return the query that disagrees with the reference, and its expected result."""
     oracle = Oracle(finding.graph)
     for text, answer in finding.fault.asked:
         query = Query([text], finding.query.columns, finding.query.ordered, finding.query.writes)

@@ -1,7 +1,7 @@
-"""Queries whose rows come each from a row of the clause before.
+"""Linear queries, in which each output row derives from a single input row.
 
-What such a query gives for two tables joined is what it gives for each, joined. Relations that take the rows of a MATCH
-apart need it.
+Such a query distributes over the concatenation of its inputs. Relations that partition the rows of a MATCH rely on
+this.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def linear_query(choices: Choices, clauses: int = 3) -> Query:
 
 
 def linear_query_with(marks: tuple[str, ...], choices: Choices) -> Query:
-    """One in whose text one of these stands, if one comes soon."""
+    """Try to generate a linear query that contains one of these strings."""
     for _ in range(6):
         query = linear_query(choices)
         if any(mark in query.text for mark in marks):
@@ -64,7 +64,7 @@ Step = ast.RelationshipPattern | ast.Quantified
 def first_step(
     clauses: list[ast.Clause], fits: Callable[[ast.PathPattern, Step], bool]
 ) -> Step | None:
-    """The first step of a MATCH that is not optional, of those that fit."""
+    """Return the first suitable step of a non-optional MATCH."""
     for clause in clauses:
         if isinstance(clause, ast.Match) and not clause.optional:
             for path in clause.paths:
@@ -75,7 +75,7 @@ def first_step(
 
 
 def finished(queries: Queries, clauses: list[str], scope: Scope) -> Query:
-    """With a plain RETURN behind the clauses."""
+    """Append a plain RETURN to the clauses."""
     names = queries.choices.subset(list(scope.kinds), 3)
     columns = {name: scope.kinds[name] for name in names}
     items = list(columns)
@@ -88,7 +88,7 @@ def finished(queries: Queries, clauses: list[str], scope: Scope) -> Query:
 
 
 def tree_of(query: Query) -> ast.Query:
-    """A tree of its own for the caller, who may change it."""
+    """Return a fresh syntax tree that the caller may modify."""
     body = pickle.loads(_pickled_tree(query.text))
     assert isinstance(body, ast.Query), "a query was generated"
     return body
@@ -96,12 +96,12 @@ def tree_of(query: Query) -> ast.Query:
 
 @functools.lru_cache(maxsize=1024)
 def _pickled_tree(text: str) -> bytes:
-    """The same text comes for several graphs in turn, and reading bytes back is faster than parsing."""
+    """The same query runs on several graphs, and unpickling is faster than parsing."""
     return pickle.dumps(parse(text).body)
 
 
 def clauses_of(query: Query) -> list[ast.Clause]:
-    """The clauses of a query that is no UNION."""
+    """The clauses of a query without UNION."""
     tree = tree_of(query)
     if len(tree.parts) != 1:
         raise NoVerdict
@@ -109,7 +109,7 @@ def clauses_of(query: Query) -> list[ast.Clause]:
 
 
 def require_linear(clauses: list[ast.Clause]) -> None:
-    """Raises: NoVerdict: some clause looks at more than one row, or at how many there are."""
+    """Raise NoVerdict if a clause depends on more than one row, or on the row count."""
     for clause in clauses:
         match clause:
             case ast.Match() | ast.Unwind():
@@ -122,21 +122,21 @@ def require_linear(clauses: list[ast.Clause]) -> None:
 
 
 def replace_node(tree: ast.Node, old: ast.Node, new: ast.Node) -> ast.Node:
-    """A copy in which ``old``, the very node, is ``new``."""
+    """Return a copy with ``old``, matched by identity, replaced by ``new``."""
     found = replace(tree, lambda node: new if node is old else None)
     assert isinstance(found, ast.Node), "a copy of a tree is a tree"
     return found
 
 
 def fresh_name(tree: ast.Node, prefix: str) -> str:
-    """A name that the tree does not hold."""
+    """Return a name that is unused in the tree."""
     used = {getattr(node, "variable", None) for node in walk(tree)}
     used |= {node.name for node in walk(tree) if isinstance(node, ast.Variable | ast.Item)}
     return next(name for number in range(1000) if (name := f"{prefix}{number}") not in used)
 
 
 def differ(query: Query, left: Answer, right: Answer, *, ordered: bool = False) -> bool:
-    """Do two answers differ in their rows? Columns that hold bags are compared as such."""
+    """Return whether the rows differ, ignoring the order within bag columns."""
     bags = [query.columns.get(name, "").startswith("bag of") for name in left.columns]
 
     def rows(answer: Answer) -> list[tuple[object, ...]]:
@@ -149,7 +149,7 @@ def differ(query: Query, left: Answer, right: Answer, *, ordered: bool = False) 
 
 
 def ask_all(bench: Bench, texts: list[str]) -> list[Answer]:
-    """Raises: NoVerdict: all of them fail, which says nothing."""
+    """Run all queries. Raise NoVerdict if they all fail."""
     answers = [bench.engine.ask(text) for text in texts]
     if all(answer.error for answer in answers):
         raise NoVerdict
@@ -157,7 +157,7 @@ def ask_all(bench: Bench, texts: list[str]) -> list[Answer]:
 
 
 def same(bench: Bench, query: Query, others: list[str]) -> Fault | None:
-    """Every other text must give what the query gives."""
+    """Check that every variant returns the same result as the query."""
     texts = [query.text, *others]
     answers = ask_all(bench, texts)
     asked = list(zip(texts, answers, strict=True))
@@ -173,9 +173,9 @@ def same(bench: Bench, query: Query, others: list[str]) -> Fault | None:
 
 
 def same_from_both(query: Query, first: Answer, second: Answer) -> Fault | None:
-    """Two databases must give the same answer to a query.
+    """Check that two databases return the same result.
 
-    Raises: NoVerdict: both fail, which says nothing.
+    Raises: NoVerdict: both fail.
     """
     asked = [(query.text, first), (query.text, second)]
     if first.error and second.error:
@@ -186,7 +186,7 @@ def same_from_both(query: Query, first: Answer, second: Answer) -> Fault | None:
 
 
 def sums_up(bench: Bench, query: Query, parts: list[str]) -> Fault | None:
-    """The rows of the parts together must be those of the query."""
+    """Check that the rows of the parts add up to the rows of the query."""
     texts = [query.text, *parts]
     answers = ask_all(bench, texts)
     asked = list(zip(texts, answers, strict=True))

@@ -1,7 +1,7 @@
-"""Other plans for the same query: rules left out, and a catalogue whose counts are lies.
+"""Alternative plans for a query, produced by disabling rules and distorting statistics.
 
-What a rule does, and what the planner believes of the graph, may change how an answer is found, never the answer. While
-``other_plans`` is in force, whatever is compiled in this process is compiled so.
+Rules and statistics may change the plan, but never the result. ``other_plans`` affects all compilation in this
+process while it is active.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ from samyama._cypher.planner.context import Context
 __all__ = ["other_plans", "small_chunks", "with_lies"]
 
 _COMPILE = sys.modules["samyama._cypher.compile"]
-#: By how much a count is wrong.
+#: Distortion factors for counts.
 _FACTORS = (0, 1, 40, 1_000, 100_000)
 
 
 def with_lies(catalog: Catalog, seed: int) -> Catalog:
-    """The same names and indexes with other counts; each count lies for itself."""
+    """Return the catalogue with each count distorted independently."""
     draw = random.Random(seed)
 
     def lie(count: int) -> int:

@@ -1,4 +1,4 @@
-"""A slice of the campaign that ``make long NAME=metamorphic`` runs, and the proof that its checks can fail."""
+"""A short run of ``make long NAME=metamorphic``, and fault injection to show that its checks can fail."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def _run(
 
 
 @pytest.mark.parametrize("name", [name for name, check in CHECKS.items() if check.weight])
-def test_a_slice_of_the_campaign_finds_no_difference(name: str) -> None:
+def test_a_short_campaign_finds_no_difference(name: str) -> None:
     round = Round(queries=max(10, CHECKS[name].weight), graphs=4)
     campaign, found = _run(round.cases, (name,), round=round)
     assert not found, "\n\n".join(describe(finding, SEED) for finding in found[:5])
@@ -72,24 +72,24 @@ def test_a_slice_of_the_campaign_finds_no_difference(name: str) -> None:
 
 
 @pytest.mark.cluster
-def test_three_nodes_give_what_one_gives() -> None:
+def test_a_cluster_matches_a_single_node() -> None:
     campaign, found = _run(96, ("nodes", "restricted_nodes"))
     assert not found, "\n\n".join(describe(finding, SEED) for finding in found[:5])
     assert min(campaign.tally.checks[name] for name in ("nodes", "restricted_nodes")) > 20
 
 
-def test_most_queries_find_something() -> None:
+def test_most_queries_return_rows() -> None:
     tally = _run(360, ("differential_reads",))[0].tally
     assert tally.answers_with_rows / tally.answers > 0.5
 
 
-def test_every_check_has_its_planted_fault() -> None:
+def test_every_check_has_an_injected_fault() -> None:
     on_nodes = {"nodes", "restricted_nodes"}
     assert set(PLANTED) == set(CHECKS) - on_nodes, "what they ask has its planted fault elsewhere"
 
 
 class Planted:
-    """An engine that is wrong now and then, always at the same calls."""
+    """An engine that returns wrong results for a deterministic subset of calls."""
 
     def __init__(self, how: str, monkeypatch: pytest.MonkeyPatch) -> None:
         self.how = how
@@ -103,7 +103,7 @@ class Planted:
         def answer(engine: Engine, result: Any) -> Answer:
             found = planted.real(engine, result)
             planted.calls += 1
-            # Two calls in five, scattered: a check asks in steps of its own.
+            # Two calls in five, scattered so as not to align with a check's call pattern.
             is_wrong = (planted.calls * 2_654_435_761 >> 16) % 5 < 2
             return planted.spoiled(found) if is_wrong else found
 
@@ -124,13 +124,13 @@ def _more(value: Any) -> Any:
 
 
 @pytest.mark.parametrize("name", [n for n, how in PLANTED.items() if how != "writes too much"])
-def test_a_planted_fault_is_found(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_injected_fault_is_detected(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     Planted(PLANTED[name], monkeypatch)
     found = any(_run(48, (name,), seed, reduces=0)[1] for seed in range(10))
     assert found
 
 
-def test_a_planted_write_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_injected_write_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     real = Engine.try_write
 
     def too_much(engine: Engine, text: str, parameters: Any = None) -> Answer:
@@ -144,7 +144,7 @@ def test_a_planted_write_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_finding_is_reduced_and_becomes_a_case(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The engine loses the rows of everything that unwinds: what is left is an UNWIND and a RETURN."""
+    """The injected bug drops the rows of any query with UNWIND, so the case shrinks to UNWIND and RETURN."""
     real = Engine.ask
 
     def ask(engine: Engine, text: str, parameters: Any = None) -> Answer:
@@ -165,7 +165,7 @@ def test_a_finding_is_reduced_and_becomes_a_case(
     assert case.difference() is None, "the engine that is not spoiled is right"
 
 
-def test_the_same_seed_makes_the_same_campaign(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_campaign_is_deterministic(monkeypatch: pytest.MonkeyPatch) -> None:
     # On a busy machine, queries would reach the usual time limit, which leaves them without a verdict.
     monkeypatch.setattr("tests.embedded.differential.answers.TIMEOUT_MS", 600_000)
     first, second = (_run(60)[0].tally for _ in range(2))

@@ -1,4 +1,4 @@
-"""SEARCH finds what a scan finds that sorts by similarity, and what the reference interpreter finds.
+"""SEARCH matches both a scan sorted by similarity and the reference interpreter.
 
 The index is exact, because the graph is small. The random graphs of the other checks have no vectors, so this check
 has a graph of its own.
@@ -66,7 +66,7 @@ def generate_search(random: Random) -> tuple[str, str]:
     )
 
 
-def test_search_finds_what_a_sorted_scan_and_the_reference_find() -> None:
+def test_search_matches_a_sorted_scan_and_the_reference() -> None:
     indexes = {
         "of_nodes": VectorIndex("D", "e", "euclidean"),
         "of_relationships": VectorIndex("R", "e", "euclidean"),

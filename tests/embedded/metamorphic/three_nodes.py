@@ -1,4 +1,4 @@
-"""A cluster of three processes with the generated graph, asked over Bolt through the official driver."""
+"""A cluster of three processes with the generated graph, queried over Bolt through the official driver."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ __all__ = ["ThreeNodes"]
 
 
 class ThreeNodes:
-    """``load`` waits for nothing: every question carries the bookmark of the graph it is about."""
+    """``load`` does not wait for replication, because every query carries the graph's bookmark."""
 
     def __init__(self) -> None:
         self._stack = contextlib.ExitStack()
         cluster = self._stack.enter_context(Cluster(3))
         self._cluster = cluster
         self._drivers = {
-            # Warnings are not asked for: queries by the thousand would fill a log with them.
+            # Disable warnings, which would flood the log.
             node.id: self._stack.enter_context(
                 cluster.driver(node, notifications_min_severity="OFF")
             )
@@ -56,7 +56,7 @@ class ThreeNodes:
             self._bookmarks = session.last_bookmarks()
 
     def set_role(self, name: str, privileges: Sequence[str]) -> None:
-        """Make a role with these GRANT and DENY statements, and a user of the same name who has it."""
+        """Create a role with these GRANT and DENY statements, and a user of the same name with that role."""
         statements = role_statements(name, privileges)
         if name not in self._users:
             statements.insert(0, user_statement(name))
@@ -71,7 +71,7 @@ class ThreeNodes:
         return self._ask(self._cluster.leader().id, text)
 
     def ask_follower(self, text: str, *, user: str | None = None) -> Answer:
-        """``user``: on whose behalf the query runs; None: without restriction."""
+        """Run a query on a follower as ``user``, or unrestricted if None."""
         return self._ask(self._cluster.followers()[0].id, text, user)
 
     def _ask(self, id: int, text: str, user: str | None = None) -> Answer:

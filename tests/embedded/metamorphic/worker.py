@@ -1,4 +1,4 @@
-"""A process of a campaign: it takes cases by the round, and tells what it counted and found."""
+"""A campaign worker process: runs rounds of cases, and reports counts and findings."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ def _end_with_parent() -> None:
 def work(
     seed: int, names: list[str], following: Synchronized[int], stop: Any, told: Queue[Any]
 ) -> None:
-    """A worker takes rounds of cases until it is told to stop."""
+    """Run rounds of cases until stopped."""
     threading.Thread(target=_end_with_parent, daemon=True).start()
-    # Trees and answers are dropped by the thousand, and hardly any hold a cycle: looking for them costs a fifth.
+    # Syntax trees and results rarely have cycles, and cycle collection costs a fifth of the time.
     gc.set_threshold(100_000, 50, 1_000)
     campaign = Campaign(seed, names, on_finding=told.put)
     try:

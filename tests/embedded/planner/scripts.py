@@ -1,16 +1,16 @@
-"""Golden scripts of the planner's rules: statistics and queries in, the plan before the rule and after it out.
+"""Golden tests of the planner rules: the plans with and without a rule, given statistics and a query.
 
-A script is a page of Markdown named after its rule: `# rule`, a sentence, then blocks. `statistics` says what the
-catalogue holds, a line each, and stands for all queries behind it:
+A script is a Markdown page named after its rule: `# rule`, a sentence, then blocks. `statistics` defines the
+catalogue for the following queries, one fact per line:
 
     nodes 1000; relationships 5000      the totals
     :Person 800                         nodes of a label
     [:KNOWS] 5000                       relationships of a type
     (:Person)[:KNOWS] 4000/3000         those that start, and end, at nodes of a label
-    index :Person(name) 800/700         a range index: entries / distinct keys; `unique` behind it; [:T](key) on a type
+    index :Person(name) 800/700         a range index: entries / distinct keys; optional `unique`; [:T](key) on a type
 
-Then pairs or triples: `cypher` (one query), `before` (the plan made without the rule), `after` (the plan with it), or
-only `same` where the rule must not apply. `--update` writes the plans anew; whoever does so reads the difference.
+Then pairs or triples: `cypher` (one query), `before` (the plan made without the rule), `after` (the plan with it),
+or only `same` where the rule must not apply. `--update` regenerates the plans; review the diff.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ def plan_text(query: str, catalog: Catalog, *without: str) -> str:
 
 
 def run(path: Path) -> str:
-    """The script with every plan as it is now."""
+    """Return the script with current plans."""
     catalog = Catalog()
 
     def plans(block: Block) -> list[Block]:

@@ -1,4 +1,4 @@
-"""A scan within bounds has the rows of a whole scan with a filter, and reads only its range."""
+"""An id range scan matches a filtered full scan, and reads only its range."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def db() -> Iterator[samyama.Database]:
 
 
 @pytest.mark.parametrize("runtime", ["slotted", "pipelined", "parallel"])
-def test_any_bounds_give_the_rows_of_a_filter(db: samyama.Database, runtime: str) -> None:
+def test_a_range_scan_matches_a_filter(db: samyama.Database, runtime: str) -> None:
     for pattern, first, end in itertools.product(PATTERNS, BOUNDS, BOUNDS):
         query = f"CYPHER runtime={runtime} MATCH {pattern} WHERE $first < ID AND $end >= ID RETURN count(*), sum(id(x))"
         sought, filtered = (

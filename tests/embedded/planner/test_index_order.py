@@ -13,7 +13,7 @@ NODES = (
 RANGES = ("n.x < 200", "n.x >= 10.5", "5 < n.x <= 290", "n.x > 's1'", "n.x <= [4000]", "n.x < null")
 
 
-def test_the_rows_are_those_without_an_index() -> None:
+def test_rows_match_the_unindexed_query() -> None:
     with samyama.open() as database:
         database.execute(NODES).consume()
         database.execute("CREATE INDEX FOR (n:A) ON (n.x)").consume()
@@ -28,7 +28,7 @@ def test_the_rows_are_those_without_an_index() -> None:
             assert operator["rows"] < 2 * limit + 20, rest
 
 
-def test_a_seek_finds_what_was_there_when_it_began() -> None:
+def test_a_seek_sees_the_index_as_of_its_start() -> None:
     """These seeks read the index three times, and meanwhile the statement changes its entries."""
     with samyama.open() as database:
         database.execute("UNWIND range(0, 2999) AS i CREATE (:A {x: i})-[:R {x: i}]->()").consume()

@@ -1,4 +1,4 @@
-"""Joins whose right side does not fit into memory give the same rows as those that keep it."""
+"""Joins whose right side does not fit into memory give the same rows as in-memory joins."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import samyama
 from samyama._engine.config.schema import Limits, Settings
 
 NODES = "UNWIND range(1, 3000) AS i CREATE (:A {i: i, s: 'text ' + (i % 1500)})"
-#: Each query with the operator that it is about.
+#: Each query with the operator that it exercises.
 QUERIES = (
     ("UNWIND [7, 5] + [null, 7] AS i MATCH (a:A {i: i}) RETURN a.i", "HashJoin"),
     (

@@ -13,7 +13,7 @@ CONDITIONS = (
 )
 
 
-def test_a_seek_finds_what_a_scan_finds() -> None:
+def test_a_seek_matches_a_scan() -> None:
     draw = Random(1)
 
     def place(srid: int) -> dict[str, float]:

@@ -1,4 +1,4 @@
-"""Every rule has its script, every script its rule, and the plans are as they were read last."""
+"""Every rule has exactly one golden script, whose plans are up to date."""
 
 from __future__ import annotations
 

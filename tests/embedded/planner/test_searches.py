@@ -1,4 +1,4 @@
-"""Searches of the executor against the plain enumeration of all trails, on random graphs with loops and parallels."""
+"""Compares path searches with brute force, on random graphs with self-loops and parallel edges."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def rows(db: samyama.Database, query: str) -> list[tuple[object, ...]]:
 @pytest.mark.parametrize("hop", ["", " {w: 1}"])
 @pytest.mark.parametrize("low", [0, 1])
 @pytest.mark.parametrize("high", [1, 2, 3, LENGTH])
-def test_what_is_reached_is_what_trails_lead_to(
+def test_reachability_matches_trail_enumeration(
     graph: samyama.Database, arrow: str, hop: str, low: int, high: int
 ) -> None:
     before, after = ARROWS[arrow]
@@ -75,7 +75,7 @@ def test_shortest_paths_are_the_shortest_of_all_trails(
     assert all(row in shortest for row in one)
 
 
-#: Predicates over a whole path, and what each says of the weights of its relationships and the numbers of its nodes.
+#: Path predicates, with Python equivalents over relationship weights and node numbers.
 PREDICATES: dict[str, Callable[[list[int], list[int]], bool]] = {
     "all(x IN relationships(p) WHERE x.w = 1)": lambda w, _: all(x == 1 for x in w),
     "none(x IN relationships(p) WHERE x.w = 1)": lambda w, _: 1 not in w,
@@ -95,7 +95,7 @@ PREDICATES: dict[str, Callable[[list[int], list[int]], bool]] = {
 
 @pytest.mark.parametrize("arrow", ARROWS)
 @pytest.mark.parametrize("predicate", PREDICATES)
-def test_the_shortest_of_the_paths_that_fulfil_a_predicate(
+def test_shortest_path_with_a_predicate(
     graph: samyama.Database, arrow: str, predicate: str
 ) -> None:
     before, after = ARROWS[arrow]
@@ -116,7 +116,7 @@ def test_the_shortest_of_the_paths_that_fulfil_a_predicate(
 
 
 @pytest.mark.parametrize("arrow", ARROWS)
-def test_the_shortest_way_round_leads_back(graph: samyama.Database, arrow: str) -> None:
+def test_shortest_cycle(graph: samyama.Database, arrow: str) -> None:
     before, after = ARROWS[arrow]
     trails = rows(graph, f"MATCH (a:N){before}[r:T*1..{LENGTH}]{after}(a) RETURN a.i, size(r)")
     best: dict[object, object] = {}

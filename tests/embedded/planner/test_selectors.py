@@ -11,7 +11,7 @@ import pytest
 
 import samyama
 
-#: `SAMYAMA_SELECTOR_SEEDS=1000` makes a campaign of this test.
+#: `SAMYAMA_SELECTOR_SEEDS=1000` runs a longer version.
 SEEDS = int(os.environ.get("SAMYAMA_SELECTOR_SEEDS", "6"))
 #: A `@` becomes a number, and a `~` a direction. Each segment comes with a value that shows its variables.
 SEGMENTS = (

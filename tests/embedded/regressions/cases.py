@@ -1,13 +1,13 @@
-"""Cases that went wrong once: a page of Markdown each, with a set-up, a query and the answer that the language gives.
+"""Regression cases: one Markdown page each, with a setup, a query and the expected result.
 
     # What it is about
     A sentence or two: what was wrong, and where it was found.
 
 Then fenced blocks: ``setup`` (statements that end in ``;``), ``query``, ``result`` (as
 ``tests.embedded.differential.render`` writes it; errors by type and phase). Lines before them: ``Ordered: yes`` (the
-query says so), ``Bags: a, b`` (columns of lists whose order is open), ``Open: ...`` (not mended yet, and why; such a
-case must fail, so that the line goes when it does not). The answer is what the reference interpreter gives, and a
-test keeps it so.
+query says so), ``Bags: a, b`` (columns of lists whose order is unspecified), ``Open: ...`` (not fixed yet, and why;
+such a case must fail, so that the line is removed with the fix). A test checks the expected result against the
+reference interpreter.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class Regression:
         return cls(path, setup, query, blocks["result"], lines.get("Open", ""))
 
     def reference(self) -> Answer:
-        """By the reference; it knows no indexes, and they must not matter."""
+        """Run the case on the reference interpreter, which ignores indexes."""
         oracle = Oracle(GraphSpec())
         for statement in self.setup:
             if not _SCHEMA.match(statement):
@@ -78,7 +78,7 @@ class Regression:
             engine.close()
 
     def difference(self) -> str | None:
-        """How the engine's answer differs from the reference's; None: not at all."""
+        """Return how the engine differs from the reference, or None."""
         engine, reference = self.engine(), self.reference()
         found = compare(self.query, engine, reference)
         if found is None:

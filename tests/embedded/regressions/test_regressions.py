@@ -1,4 +1,4 @@
-"""What went wrong once stays right: every case of the corpus, on the engine and on the reference."""
+"""Runs every regression case on the engine and on the reference."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ def _marked(case: Regression) -> object:
 
 
 @pytest.mark.parametrize("case", [_marked(case) for case in CASES])
-def test_the_engine_gives_the_answer_of_the_language(case: Regression) -> None:
+def test_the_engine_returns_the_expected_result(case: Regression) -> None:
     difference = case.difference()
     assert difference is None, difference
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.path.stem)
-def test_the_written_answer_is_the_reference_s(case: Regression) -> None:
+def test_the_expected_result_matches_the_reference(case: Regression) -> None:
     assert table(case.reference(), ordered=case.query.ordered) == case.result

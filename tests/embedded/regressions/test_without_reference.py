@@ -1,4 +1,4 @@
-"""Regressions that the reference interpreter cannot judge, because it has no plan cache, clock or APOC."""
+"""Regressions that the reference interpreter cannot check, because it has no plan cache, clock or APOC."""
 
 import pytest
 
@@ -34,7 +34,7 @@ def test_any_property_is_null_for_a_value_without_properties() -> None:
         ("CALL apoc.periodic.commit('RETURN 1.0 LIMIT 1')", "must return an integer"),
     ],
 )
-def test_an_answer_that_would_differ_from_neo4j_is_an_error(query: str, message: str) -> None:
+def test_a_result_that_would_differ_from_neo4j_is_an_error(query: str, message: str) -> None:
     with samyama.open() as database:
         database.execute("RETURN 'a cached plan' AS x")
         with pytest.raises(SamyamaError, match=message):

@@ -27,6 +27,6 @@ def fill(database: samyama.Database) -> None:
 
 
 def profiled(run: Any, text: str) -> tuple[list[str], Any]:
-    """Returns the rows as texts, in which 1 differs from 1.0, and the profile."""
+    """Returns the rows as strings, in which 1 differs from 1.0, and the profile."""
     result = run(f"PROFILE {text}")
     return [repr(tuple(row)) for row in result], result.consume().profile

@@ -1,4 +1,4 @@
-"""The column runtime with chunks of full size: its answers, its errors, and when it is used."""
+"""The column runtime with chunks of full size: its results, its errors, and when it is used."""
 
 from __future__ import annotations
 
@@ -92,12 +92,12 @@ def test_all_rows_before_an_error_arrive_once(database: samyama.Database) -> Non
     assert found == list(range(2000))
 
 
-def test_an_error_behind_the_limit_is_not_reported(database: samyama.Database) -> None:
+def test_an_error_beyond_the_limit_is_not_reported(database: samyama.Database) -> None:
     query = "MATCH (a:A) WHERE 1 / (2500 - a.i) = 1 RETURN a.i LIMIT 1"
     assert [row[0] for row in database.execute(query)] == [2499]
 
 
-def test_a_search_behind_the_limit_is_not_begun(database: samyama.Database) -> None:
+def test_a_search_beyond_the_limit_is_not_started(database: samyama.Database) -> None:
     endless = "COUNT { (a)-[:T*12]->() } > 0"
     query = f"MATCH (a:A) WHERE a.i + 0 = 1 OR (a.i + 0 = 2 AND {endless}) RETURN a.i LIMIT 1"
     assert [row[0] for row in database.execute(query)] == [1]
@@ -124,7 +124,7 @@ def test_a_label_is_tested_again_when_one_node_lacks_it() -> None:
         assert database.execute(query).single()[0] == 498
 
 
-def test_a_transaction_that_reads_much_has_columns_and_stays_serializable() -> None:
+def test_a_large_read_uses_columns_and_stays_serializable() -> None:
     with samyama.open() as database:
         database.execute("UNWIND range(1, 70000) AS i CREATE (:A {i: i})").consume()
         transaction = database.begin()
@@ -137,7 +137,7 @@ def test_a_transaction_that_reads_much_has_columns_and_stays_serializable() -> N
         assert refused.value.retryable
 
 
-def test_a_wrong_argument_of_split_has_one_error_in_all_runtimes(
+def test_an_invalid_split_argument_fails_identically_in_all_runtimes(
     database: samyama.Database,
 ) -> None:
     errors = set()

@@ -1,4 +1,4 @@
-"""A long UNWIND over a large index prefetches memory. Its statement must do what it does for each element alone."""
+"""Prefetching in a long UNWIND over a large index must not change the statement's effects."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ import pytest
 
 import samyama
 
-#: More than ``INDEX_ENTRIES_MIN`` in ``lookahead.rs``. Keys are numbers, texts, and lists.
+#: More than ``INDEX_ENTRIES_MIN`` in ``lookahead.rs``. Keys are numbers, strings, and lists.
 NODES = 9_000
 FILL = (
     "UNWIND range(0, $last) AS i "
     "CREATE (:P {id: CASE i % 3 WHEN 0 THEN i WHEN 1 THEN 'a long key number ' + i ELSE [i] END})"
 )
-#: Keys that exist, that do not, and that lie before and behind all others. Each comes several times.
+#: Existing, missing and out-of-range keys, each repeated several times.
 KEYS: list[Any] = [
     key
     for i in range(0, 2 * NODES, 1_499)
@@ -49,5 +49,5 @@ def _content_after(statement: str, batches: list[list[Any]]) -> list[Any]:
         ("MATCH (a:P {id: row}) DETACH DELETE a", [*KEYS, None, {}]),
     ],
 )
-def test_one_long_list_does_what_its_elements_do_alone(statement: str, rows: list[Any]) -> None:
+def test_a_long_list_matches_per_element_execution(statement: str, rows: list[Any]) -> None:
     assert _content_after(statement, [rows]) == _content_after(statement, [[row] for row in rows])

@@ -30,7 +30,7 @@ TOO_LARGE = {
     "schema graph": "CALL db.schema.visualization() YIELD nodes RETURN 1",
 }
 _ROWS = "UNWIND range(1, 30000) AS i WITH i, left($s, 100) + i AS s"
-#: All that each of these allocates, or refers to, is more than the limit.
+#: Each of these allocates or references more than the limit in total.
 SMALL_ENOUGH = {
     "computed rows": f"{_ROWS} RETURN s, [{{k: s}}], point({{x: i, y: 1}})",
     "a list in each row": "WITH range(1, 3000) AS l UNWIND l AS i WITH i, l ORDER BY -i RETURN size(l)",
@@ -58,14 +58,14 @@ def database() -> Iterator[samyama.Database]:
 
 @pytest.mark.parametrize("runtime", RUNTIMES)
 @pytest.mark.parametrize("name", TOO_LARGE)
-def test_whatever_is_allocated_counts(database: samyama.Database, name: str, runtime: str) -> None:
+def test_all_allocations_are_charged(database: samyama.Database, name: str, runtime: str) -> None:
     with pytest.raises(SamyamaError) as raised:
         database.execute(f"CYPHER runtime={runtime} {TOO_LARGE[name]}", s=LARGE).fetch_all()
     assert raised.value.code == "Neo.ClientError.General.TransactionOutOfMemoryError"
 
 
 @pytest.mark.parametrize("name", SMALL_ENOUGH)
-def test_what_is_shared_or_passed_on_does_not(database: samyama.Database, name: str) -> None:
+def test_shared_and_streamed_values_are_not_charged(database: samyama.Database, name: str) -> None:
     database.execute(SMALL_ENOUGH[name], s=LARGE).fetch_all()
 
 

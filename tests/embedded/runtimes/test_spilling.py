@@ -17,7 +17,7 @@ QUERIES = (
     "MATCH (a:A)-[r:R]->(b) RETURN b.i, a.mixed, count(*), sum(a.f), collect(DISTINCT r.w)",
     "MATCH (a:A)-[:R]->(b) WITH a, b, count(*) AS n RETURN a.i, b.i ORDER BY n",
     "CYPHER runtime=slotted MATCH (a:A)-[:R]->(b), (c:A)-[:R]->(d) WHERE b.i = d.i + 1 RETURN a.i, c.i LIMIT 5000",
-    # Each row refers to the same list. Written for each of them, it would pass the limit of the disk.
+    # Each row refers to the same list. Written for each of them, it would exceed the disk limit.
     "WITH range(1, 1000) AS l MATCH (a:A)-[r:R]->(b) WITH a, b, l ORDER BY b.s, a.i RETURN a.i, l[b.i]",
 )
 
@@ -32,7 +32,7 @@ def small(tmp_path_factory: pytest.TempPathFactory) -> Iterator[samyama.Database
         yield database
 
 
-def test_the_rows_are_those_from_memory(small: samyama.Database) -> None:
+def test_spilled_rows_match_in_memory_rows(small: samyama.Database) -> None:
     with samyama.open() as large:
         fill(large)
         for query in QUERIES:
@@ -41,7 +41,7 @@ def test_the_rows_are_those_from_memory(small: samyama.Database) -> None:
             assert profile["args"]["SpilledBytes"] > 0, query
 
 
-def test_the_space_has_a_limit_and_is_given_back(small: samyama.Database) -> None:
+def test_spill_space_is_limited_and_released(small: samyama.Database) -> None:
     query = "MATCH (a:A) UNWIND range(1, $count) AS i RETURN a.s ORDER BY a.s, i"
     with pytest.raises(SamyamaError, match=r"limits\.spill_bytes_max"):
         small.execute(query, count=1_000).fetch_all()

@@ -1,4 +1,4 @@
-"""A program at a terminal of its own, and somebody who types."""
+"""Drives a program through a pseudo-terminal."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 
 __all__ = ["Terminal"]
 
-#: Where they stand among the settings of a terminal.
+#: Index into the terminal attributes.
 LOCAL_FLAGS = 3
 _CONTROL = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|\x1b[=>]|\r")
 
@@ -23,7 +23,7 @@ class Terminal:
 
     def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
         self._master, slave = pty.openpty()
-        # Ctrl-C throws away what is on its way to the screen, and the program's answer to it may be there already.
+        # Ctrl-C discards pending output, which may already include the program's response.
         settings = termios.tcgetattr(slave)
         settings[LOCAL_FLAGS] |= termios.NOFLSH
         termios.tcsetattr(slave, termios.TCSANOW, settings)
@@ -53,17 +53,17 @@ class Terminal:
         os.write(self._master, text.encode())
 
     def expect(self, text: str, timeout_s: float = 20.0) -> str:
-        """Wait until ``text`` has been printed behind what was expected before; everything up to its end."""
+        """Wait for ``text`` after the previous match, and return the output up to its end."""
         deadline = time.monotonic() + timeout_s
         while not self._is_printed(text):
             assert self._read(deadline), (
-                f"`{text}` was not printed behind:\n{self._plain()[self._at :]}"
+                f"`{text}` was not printed after:\n{self._plain()[self._at :]}"
             )
         before, self._at = self._at, self._plain().find(text, self._at) + len(text)
         return self._plain()[before : self._at]
 
     def interrupt(self, until: str, timeout_s: float = 20.0) -> str:
-        """Press Ctrl-C until that is printed: line editing misses one that comes just as it begins to wait."""
+        """Press Ctrl-C until the text appears. Readline misses a signal that arrives just as it starts waiting."""
         deadline = time.monotonic() + timeout_s
         while not self._is_printed(until) and time.monotonic() < deadline:
             self.type("\x03")
@@ -76,7 +76,7 @@ class Terminal:
         return text in self._plain()[self._at :]
 
     def _read(self, deadline: float) -> bool:
-        """Take what is printed next. False: nothing was until then, or nothing will be."""
+        """Read more output. Return False on timeout or EOF."""
         left = max(deadline - time.monotonic(), 0)
         if not select.select([self._master], [], [], left)[0]:
             return False

@@ -1,4 +1,4 @@
-"""Ctrl-C can come at any moment, also while the shell prints."""
+"""Ctrl-C can arrive at any time, even while the shell is printing."""
 
 from __future__ import annotations
 

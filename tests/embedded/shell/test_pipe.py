@@ -1,4 +1,4 @@
-"""The shell in a pipe: rows and nothing else on standard output, the story on standard error, exit codes that tell."""
+"""The non-interactive shell: rows on stdout, diagnostics on stderr, and meaningful exit codes."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def shell(*arguments: str, stdin: str | None = None) -> subprocess.CompletedProc
 MEMORY = ("--path", "MEMORY")
 
 
-def test_statements_come_through_standard_input() -> None:
+def test_statements_are_read_from_stdin() -> None:
     done = shell(
         *MEMORY,
         stdin="CREATE (:A {x: 1});\n// a comment; with a semicolon\nMATCH (a:A) RETURN a.x AS x",
@@ -36,13 +36,13 @@ def test_a_new_database_is_announced_and_never_created_among_other_files(tmp_pat
     assert (refused.returncode, [one.name for one in tmp_path.iterdir()]) == (4, ["graph"])
 
 
-def test_what_is_said_goes_to_standard_error() -> None:
+def test_diagnostics_go_to_stderr() -> None:
     done = shell(*MEMORY, "--summary", "-c", "CREATE (:A) RETURN 1 AS one")
     assert done.stdout == "one\n1\n"
     assert "Created 1 node, added 1 label, 1 row" in done.stderr
 
 
-def test_the_first_failure_stops_and_says_where() -> None:
+def test_the_first_failure_stops_the_script_and_is_located() -> None:
     done = shell(*MEMORY, stdin="RETURN 1 AS x;\n\nRETURN\n  y;\nRETURN 2 AS x;")
     assert done.returncode == 4
     assert done.stdout == "x\n1\n"
@@ -71,14 +71,14 @@ def test_the_first_failure_stops_and_says_where() -> None:
         ((*MEMORY, "-c", "RETURN $x", "--param", "x => "), 2, "usage: :param"),
     ],
 )
-def test_exit_codes_tell_what_was_wrong(arguments: tuple[str, ...], code: int, said: str) -> None:
+def test_exit_codes_identify_the_failure(arguments: tuple[str, ...], code: int, said: str) -> None:
     done = shell(*arguments)
     assert done.returncode == code, done.stderr
     assert said in done.stderr
     assert "Traceback" not in done.stderr
 
 
-def test_secrets_in_a_uri_are_not_repeated() -> None:
+def test_secrets_in_a_uri_are_not_echoed() -> None:
     assert "hunter2" not in shell("bolt://me:hunter2@127.0.0.1").stderr
 
 
@@ -104,7 +104,7 @@ def test_csv_is_read_back_by_a_csv_reader() -> None:
     ]
 
 
-def test_json_is_one_object_a_row() -> None:
+def test_json_is_one_object_per_row() -> None:
     done = shell(*MEMORY, "--format", "json", "-c", f"UNWIND [1, 2] AS row {QUERY}")
     rows = [json.loads(line) for line in done.stdout.splitlines()]
     assert len(rows) == 2
@@ -126,7 +126,7 @@ def test_json_of_entities_names_their_ends() -> None:
     assert [relationship["startNodeElementId"], relationship["endNodeElementId"]] == ids
 
 
-def test_comments_stand_where_they_may() -> None:
+def test_comments_are_accepted() -> None:
     script = "// the lowest\n:param low => 1 + 1 // two\n/* and\nnow */ RETURN $low AS low;\nexit\nRETURN 2;"
     done = shell(*MEMORY, stdin=script)
     assert (done.returncode, done.stdout) == (0, "low\n2\n")
@@ -138,7 +138,7 @@ def test_a_large_result_streams() -> None:
 
 
 @pytest.mark.parametrize("end", ["", ":exit\n"])
-def test_a_script_that_forgets_to_commit_is_told(tmp_path: Path, end: str) -> None:
+def test_an_uncommitted_script_is_reported(tmp_path: Path, end: str) -> None:
     here = ("--path", str(tmp_path / "graph"))
     done = shell(*here, stdin=f":begin\nCREATE (:A);\n{end}")
     assert done.returncode == 1
@@ -151,20 +151,20 @@ def test_a_script_that_forgets_to_commit_is_told(tmp_path: Path, end: str) -> No
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="not run: there is no /dev/full here")
-def test_output_that_has_no_room_is_no_bug() -> None:
+def test_a_full_output_device_is_not_reported_as_a_bug() -> None:
     command = [sys.executable, "-m", "samyama", "shell", *MEMORY, "-c", "RETURN 1"]
     with open("/dev/full", "w") as full:
         done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, timeout=60)
     assert (done.returncode, done.stderr) == (4, "samyama shell: No space left on device\n")
 
 
-def test_a_closed_pipe_ends_it_without_a_word() -> None:
+def test_a_closed_pipe_exits_silently() -> None:
     line = f"{sys.executable} -m samyama shell --path MEMORY -c 'UNWIND range(1, 100000) AS x RETURN x' | head -2"
     done = subprocess.run(["bash", "-c", line], capture_output=True, text=True, timeout=60)
     assert (done.stdout, done.stderr) == ("x\n1\n", "")
 
 
-def test_files_are_run_in_a_directory_that_stays(tmp_path: Path) -> None:
+def test_files_run_against_a_persistent_directory(tmp_path: Path) -> None:
     script = tmp_path / "script.cypher"
     script.write_text(":param n => 3\nUNWIND range(1, $n) AS i\nCREATE (:N {i: i});\n")
     graph = str(tmp_path / "graph")
@@ -177,7 +177,7 @@ def test_files_are_run_in_a_directory_that_stays(tmp_path: Path) -> None:
 
 
 @pytest.mark.cluster
-def test_values_of_every_kind_come_back_over_bolt_as_they_do_embedded() -> None:
+def test_all_value_types_print_the_same_over_bolt_and_embedded() -> None:
     query = QUERY + (
         ", point({x: 1, y: 2}) AS p2, point({latitude: 1, longitude: 2, height: 3}) AS p3, date('-12345-01-02') AS y,"
         " localtime('01:02:03.000000004') AS lt, time('01:02+03:04') AS zt, localdatetime('2026-01-01T00:00') AS ldt,"
@@ -202,7 +202,7 @@ def test_values_of_every_kind_come_back_over_bolt_as_they_do_embedded() -> None:
 
 
 @pytest.mark.cluster
-def test_the_last_query_is_opened_in_the_console_but_no_secret() -> None:
+def test_the_last_query_opens_in_the_console_unless_it_has_a_secret() -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         done = shell(

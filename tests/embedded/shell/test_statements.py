@@ -1,4 +1,4 @@
-"""Cutting text into statements, and completing words."""
+"""Statement splitting and completion."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def split(*pieces: str) -> list[tuple[str, int]]:
         ),
     ],
 )
-def test_statements_end_where_they_end(text: str, statements: list[tuple[str, int]]) -> None:
+def test_statement_boundaries(text: str, statements: list[tuple[str, int]]) -> None:
     assert split(text + "\n") == statements
 
 
@@ -56,7 +56,7 @@ def test_statements_end_where_they_end(text: str, statements: list[tuple[str, in
     ),
     st.integers(0, 40),
 )
-def test_it_does_not_matter_how_the_text_arrives(text: str, cut: int) -> None:
+def test_splitting_is_independent_of_chunking(text: str, cut: int) -> None:
     text += "\n"
     assert split(text) == split(text[:cut], text[cut:])
 
@@ -88,5 +88,5 @@ NAMES = Names(
         (":co", [":commit"]),
     ],
 )
-def test_words_are_completed_by_their_place(before: str, words: list[str]) -> None:
+def test_completion_depends_on_context(before: str, words: list[str]) -> None:
     assert complete(before, NAMES, [":commit", ":begin"]) == words

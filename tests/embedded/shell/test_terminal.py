@@ -1,4 +1,4 @@
-"""The shell as somebody meets it who types."""
+"""The interactive shell."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ LONG = (
     " WITH a WHERE a < 0 RETURN count(a);"
 )
 
-#: In front of a long one on the same line: when its row is there, the line has been read.
+#: Precedes a slow statement on the same line. Its row shows that the line was read.
 BEGUN = "RETURN 'begun' AS now; "
 
 
@@ -54,7 +54,7 @@ def test_a_statement_over_several_lines_gives_a_table_and_a_summary(terminal: Te
     assert "━" in shown
 
 
-def test_an_error_shows_the_place_and_the_shell_goes_on(terminal: Terminal) -> None:
+def test_an_error_shows_its_position_and_the_shell_continues(terminal: Terminal) -> None:
     terminal.type("MATCH (n) RETURN m;\n")
     shown = terminal.expect("Neo.ClientError.Statement.SyntaxError")
     assert "Variable `m` not defined" in shown
@@ -66,7 +66,7 @@ def test_an_error_shows_the_place_and_the_shell_goes_on(terminal: Terminal) -> N
     terminal.expect("│ 7     │")
 
 
-def test_transactions_are_seen_in_the_prompt(terminal: Terminal) -> None:
+def test_transactions_are_shown_in_the_prompt(terminal: Terminal) -> None:
     terminal.type(":begin\n")
     terminal.expect("neo4j# ")
     terminal.type("CREATE (:T);\n")
@@ -83,7 +83,7 @@ def test_transactions_are_seen_in_the_prompt(terminal: Terminal) -> None:
     terminal.expect("│ 0 │")
 
 
-def test_ctrl_c_ends_a_statement_and_clears_what_is_typed(terminal: Terminal) -> None:
+def test_ctrl_c_cancels_a_statement_and_clears_the_input(terminal: Terminal) -> None:
     terminal.type(BEGUN + LONG + "\n")
     terminal.expect("│ 'begun' │")
     terminal.interrupt("cancelled")
@@ -115,7 +115,7 @@ def test_parameters_and_commands(terminal: Terminal) -> None:
     assert terminal.wait() == 0
 
 
-def test_words_that_other_shells_know(terminal: Terminal) -> None:
+def test_commands_from_other_shells(terminal: Terminal) -> None:
     terminal.type("help\n")
     terminal.expect(":source FILE")
     terminal.type(":auto UNWIND [1, 2] AS i\n")
@@ -133,7 +133,7 @@ def test_words_that_other_shells_know(terminal: Terminal) -> None:
     assert terminal.wait() == 0
 
 
-def test_what_is_longer_than_the_screen_goes_through_the_pager(tmp_path: Path) -> None:
+def test_long_output_uses_the_pager(tmp_path: Path) -> None:
     with open_shell(tmp_path, "--path", "MEMORY", pager="sed 's/^/in the pager: /'") as terminal:
         terminal.expect("neo4j> ")
         terminal.type("RETURN 'short' AS text;\n")
@@ -143,7 +143,7 @@ def test_what_is_longer_than_the_screen_goes_through_the_pager(tmp_path: Path) -
         terminal.expect("300 rows")
 
 
-def test_who_leaves_the_pager_does_not_wait_for_the_rest(tmp_path: Path) -> None:
+def test_quitting_the_pager_skips_the_remaining_rows(tmp_path: Path) -> None:
     with open_shell(tmp_path, "--path", "MEMORY", pager="head -5") as terminal:
         terminal.expect("neo4j> ")
         terminal.type("UNWIND range(1, 2000000) AS i RETURN i;\n")
@@ -197,7 +197,7 @@ def test_no_password_reaches_the_history(terminal: Terminal, tmp_path: Path) -> 
     assert history.parent.stat().st_mode & 0o077 == 0
 
 
-def test_csv_brings_no_escape_sequence_to_a_terminal(terminal: Terminal) -> None:
+def test_csv_sends_no_escape_sequence_to_a_terminal(terminal: Terminal) -> None:
     terminal.type(":format csv\nRETURN '\\u001b' + '[2J' AS text;\n")
     assert "\\u001B[2J" in terminal.expect("1 row")
 
@@ -211,7 +211,7 @@ def test_a_server_warns_too(tmp_path: Path) -> None:
 
 
 @pytest.mark.cluster
-def test_a_cluster_is_followed_to_its_new_leader(tmp_path: Path) -> None:
+def test_the_shell_follows_a_leader_change(tmp_path: Path) -> None:
     with Cluster(3) as cluster, open_shell(tmp_path, cluster.followers()[0].neo4j_uri) as terminal:
         leader = cluster.leader()
         terminal.expect(f"Connected to {leader.bolt}")

@@ -1,6 +1,6 @@
 """``python -m tests.embedded.tck``: run the suite or a part of it.
 
-Exit code: 0 all passed, 1 something failed, 2 wrong use.
+Exit code: 0 all passed, 1 something failed, 2 usage error.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ EXIT_FAILED, EXIT_WRONG_USE = 1, 2
     default="embedded",
 )
 @click.option("--folder", default="", help="Only scenarios below this folder: clauses/match.")
-@click.option("--name", default="", help="Only scenarios whose id or name holds this text.")
-@click.option("--failed", is_flag=True, help="Only those that failed when the report was written.")
+@click.option("--name", default="", help="Only scenarios whose id or name contains this string.")
+@click.option("--failed", is_flag=True, help="Only scenarios that failed in the last report.")
 @click.option("-v", "--verbose", is_flag=True, help="Show expected and actual of every failure.")
 @click.option("-x", "--stop", is_flag=True, help="Stop at the first failure.")
 @click.option("--report", type=click.Path(path_type=Path), help="The JSON report.")
@@ -55,7 +55,7 @@ def main(
         known = {failure["id"] for failure in json.loads(path.read_text("utf-8"))["failures"]}
         scenarios = [scenario for scenario in scenarios if scenario.id in known]
     if not scenarios:
-        click.echo("tests.embedded.tck: no scenario is called so", err=True)
+        click.echo("tests.embedded.tck: no scenario matches", err=True)
         sys.exit(EXIT_WRONG_USE)
     began = time.monotonic()
     outcomes = _run(suite, scenarios, adapter_name, verbose=verbose, stop=stop)

@@ -1,4 +1,4 @@
-"""What a scenario runs on: an adapter opens graphs, a graph answers queries and tells its state."""
+"""The TCK adapter interface: an adapter opens graphs, and a graph runs queries and reports its state."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class Table:
 
 @dataclass(frozen=True, slots=True)
 class QueryFailure:
-    """A query that failed; the words come from the error object, the message is for people."""
+    """A failed query. Only the classification is compared; the message is informational."""
 
     type: str
     phase: str
@@ -35,7 +35,7 @@ class QueryFailure:
 
 @dataclass(frozen=True, slots=True)
 class State:
-    """What can be observed of a graph. Properties are (entity, key, value)."""
+    """The observable state of a graph. Properties are (entity, key, value)."""
 
     nodes: frozenset[Hashable] = frozenset()
     relationships: frozenset[Hashable] = frozenset()
@@ -60,7 +60,7 @@ class State:
         )
 
     def effects_until(self, after: State) -> dict[str, int]:
-        """``+nodes`` and its kin, without zeros."""
+        """Return the non-zero side effects, such as ``+nodes``."""
         counts: dict[str, int] = {}
         for kind in ("nodes", "relationships", "labels", "properties"):
             old, new = getattr(self, kind), getattr(after, kind)

@@ -1,7 +1,7 @@
-"""The adapter that speaks Bolt: Neo4j's driver, three real processes, a graph that is emptied for every scenario.
+"""The Bolt adapter: Neo4j's driver and a three-node cluster, which is emptied forevery scenario.
 
-Each scenario asks another node, so followers forward writes and answer reads, and the state is read from the next node
-after the bookmark. Procedures are configured where nodes start: scenarios with other procedures have another cluster.
+Scenarios rotate through the nodes, so followers forward writes and serve reads. The state is read from the next
+node, using a bookmark. Procedures are configured at startup, so different procedures need a different cluster.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from samyama.testing import Cluster
 
 __all__ = ["Bolt", "parts_of"]
 
-#: Neo4j's Python driver cuts UTC offsets to whole minutes, so the results of these are asked for as text.
+#: Neo4j's Python driver truncates UTC offsets to whole minutes, so these results are fetched as strings.
 OFFSETS_WITH_SECONDS = {
     "expressions/temporal/Temporal1#205",
     "expressions/temporal/Temporal1#206",
@@ -128,7 +128,7 @@ class BoltGraph:
 
 
 def _value(value: Any) -> Any:
-    """A value of the driver as the suite's."""
+    """Convert a driver value to a TCK value."""
     return convert(value, _special)
 
 
@@ -145,7 +145,7 @@ def _special(value: Any) -> Any:
 
 
 def parts_of(value: Any) -> tuple[str, tuple[Any, ...]]:
-    """A temporal value of the driver as :func:`temporal.text` takes them."""
+    """Split a driver temporal value into the arguments of :func:`temporal.text`."""
     match value:
         case time.Duration():
             return "duration", (value.months, value.days, value.seconds, value.nanoseconds)

@@ -1,4 +1,4 @@
-"""The adapter that opens a fresh database in this process for every scenario."""
+"""The adapter that opens a fresh database in this process forevery scenario."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class EmbeddedGraph:
 
 
 def _value(value: Any) -> Any:
-    """A value of the engine as the suite's."""
+    """Convert an engine value to a TCK value."""
     return convert(value, _special)
 
 

@@ -1,4 +1,4 @@
-"""One scenario on one graph: what it asks for against what happens."""
+"""Runs one scenario and checks its expectations."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ __all__ = ["ScenarioVerdict", "judge"]
 
 @dataclass(frozen=True, slots=True)
 class ScenarioVerdict:
-    """``wrong``: in a word what was not as asked (values, order, columns, side effects, ...); empty: it passed."""
+    """``wrong`` is the kind of mismatch (values, order, columns, side effects, ...), or empty on success."""
 
     wrong: str = ""
     query: str = ""
@@ -47,7 +47,7 @@ class _Wrong(Exception):
 
 
 def judge(suite: Suite, scenario: Scenario, adapter: Adapter) -> ScenarioVerdict:
-    """Run a scenario. Whatever goes wrong is in the verdict, the runner's own mistakes too."""
+    """Run a scenario. The verdict captures every failure, including bugs in the runner."""
     trial = None
     try:
         actions = [read(step) for step in scenario.steps]
@@ -70,7 +70,7 @@ def judge(suite: Suite, scenario: Scenario, adapter: Adapter) -> ScenarioVerdict
 
 
 class _Trial:
-    """A scenario under way: the last answer, the state before it, and whether somebody asked about it."""
+    """A running scenario: the last result, the state before it, and whether it was checked."""
 
     def __init__(self, suite: Suite, graph: Graph) -> None:
         self.suite, self.graph = suite, graph
@@ -105,7 +105,7 @@ class _Trial:
                 self._expect_error(action)
 
     def end(self) -> None:
-        """What is not asked for must not be: an error, or an effect of a query that failed."""
+        """Fail on an unexpected error, or on side effects of a failed query."""
         if not self.answer_judged:
             self._expect_success()
         if isinstance(self.answer, QueryFailure) and not self.effects_judged:
@@ -119,7 +119,7 @@ class _Trial:
 
     def _expect_success(self) -> Table:
         self.answer_judged = True
-        assert self.answer is not None, "an expectation stands behind a query"
+        assert self.answer is not None, "an expectation follows a query"
         if isinstance(self.answer, QueryFailure):
             raise _Wrong("unexpected error", "no error", show_fault(self.answer))
         return self.answer
@@ -144,7 +144,7 @@ class _Trial:
         asked = f"{wanted.type} at {wanted.phase}: {wanted.detail}"
         if isinstance(self.answer, Table):
             raise _Wrong("no error", asked, show_table(self.answer))
-        assert self.answer is not None, "an expectation stands behind a query"
+        assert self.answer is not None, "an expectation follows a query"
         for name, one, other in (
             ("error type", wanted.type, self.answer.type),
             ("error phase", wanted.phase, self.answer.phase),
@@ -155,7 +155,7 @@ class _Trial:
 
 
 def compare(wanted: ExpectTable, found: Table) -> str:
-    """What is wrong, in a word; empty: nothing."""
+    """Return the kind of mismatch, or an empty string."""
     if wanted.columns != found.columns:
         return "columns"
     want = [tuple(key(v, ordered=wanted.list_order) for v in row) for row in wanted.rows]

@@ -26,7 +26,7 @@ _CONSTANTS = {
 
 
 class LiteralError(ValueError):
-    """A cell holds no literal of the suite."""
+    """A cell is not a valid TCK literal."""
 
 
 def parse(text: str) -> Any:

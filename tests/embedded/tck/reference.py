@@ -1,6 +1,6 @@
 """The reference interpreter as a third way to run the openCypher TCK, beside the embedded engine and Bolt.
 
-Where the two disagree the reference is wrong.
+If the reference disagrees with the TCK, the reference is wrong.
 """
 
 from __future__ import annotations
@@ -105,7 +105,7 @@ def _special(value: Any) -> Any:
 
 
 def _temporal(value: Any) -> str:
-    """As the suite writes it, which is shorter than toString()."""
+    """Format as the TCK does, which is shorter than toString()."""
     match value:
         case Date():
             return temporal.text("date", (value.days,))

@@ -1,4 +1,4 @@
-"""What came of a run: counts by folder, the failures, and a JSON document."""
+"""Reports a run: counts by folder, the failures, and a JSON document."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ __all__ = ["side_by_side", "summary", "write_json"]
 
 Outcomes = list[tuple[Scenario, ScenarioVerdict]]
 WIDTH = 78
-#: Longer queries are cut where they are shown; the JSON report has them whole.
+#: Longer queries are truncated, except in the JSON report.
 QUERY_LINES_MAX = 20
 
 
 def summary(outcomes: Outcomes) -> str:
-    """A line a folder, the names of what failed, and the sum."""
+    """One line per folder, then the failed scenarios and the total."""
     by_folder: dict[str, Counter[bool]] = {}
     for scenario, verdict in outcomes:
         by_folder.setdefault(scenario.folder, Counter())[verdict.passed] += 1
@@ -39,7 +39,7 @@ def summary(outcomes: Outcomes) -> str:
 
 
 def side_by_side(scenario: Scenario, verdict: ScenarioVerdict) -> str:
-    """One failure: the query, then what was expected beside what came."""
+    """Format a failure: the query, then the expected and actual results side by side."""
     half = WIDTH // 2
     query = verdict.query.splitlines()
     if len(query) > QUERY_LINES_MAX:

@@ -1,4 +1,4 @@
-"""The sentences of the suite, read into what they ask for. A sentence that is not known is an error of the runner."""
+"""Parses Gherkin steps into actions and expectations. An unknown step is an error."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class TableProcedure:
 
 @dataclass(frozen=True, slots=True)
 class Given:
-    """``graph``: the name of a named graph; None: start with nothing."""
+    """``graph`` is a named graph, or None for an empty one."""
 
     graph: str | None
 
@@ -63,7 +63,7 @@ class DefineProcedure:
 
 @dataclass(frozen=True, slots=True)
 class Execute:
-    """The query, or (``control``) one that looks at what the query did."""
+    """The query under test, or a ``control`` query that inspects its effects."""
 
     query: str
     control: bool
@@ -71,7 +71,7 @@ class Execute:
 
 @dataclass(frozen=True, slots=True)
 class ExpectTable:
-    """``columns`` and ``rows``; ``in_order``: of rows; ``list_order`` False: lists may have any order."""
+    """The expected table. ``in_order`` applies to rows, and ``list_order`` to list elements."""
 
     columns: tuple[str, ...]
     rows: tuple[tuple[Any, ...], ...]
@@ -81,7 +81,7 @@ class ExpectTable:
 
 @dataclass(frozen=True, slots=True)
 class ExpectEffects:
-    """``+nodes`` to how many; what is not named is 0."""
+    """Expected counts by side effect, such as ``+nodes``. The default is 0."""
 
     counts: dict[str, int]
 
@@ -111,7 +111,7 @@ _RESULT = re.compile(
 
 
 def read(step: Step) -> Action:
-    """Raises: ValueError: no such sentence, or its table is malformed."""
+    """Raises: ValueError: the step is unknown, or its table is malformed."""
     sentence = step.sentence
     if sentence in ("any graph", "an empty graph"):
         return Given(None)

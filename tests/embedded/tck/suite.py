@@ -1,4 +1,4 @@
-"""The scenarios of the suite, expanded: outlines become one scenario an example, backgrounds are put in front."""
+"""Loads the TCK scenarios, expanding outlines and prepending backgrounds."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ _SHA256 = "7edc3f7b1fb612feac47285157d67345a2dfaa2791ad83b6ba1699c7f4635a21"
 
 
 class SuiteMissing(Exception):
-    """The suite's files are not where they are looked for."""
+    """The TCK files were not found."""
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A sentence, and what stands below it: a text, or rows of cells."""
+    """A Gherkin step with its doc string or table."""
 
     sentence: str
     text: str | None
@@ -40,7 +40,7 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class Scenario:
-    """``ordinal``: its place in its file, from 1; names and numbers in names are not unique in the suite."""
+    """``ordinal``: its 1-based position in its file; names and numbers in names are not unique in the suite."""
 
     folder: str
     file: str
@@ -64,7 +64,7 @@ class Suite:
     directory: Path
 
     def scenarios(self, folder: str = "", name: str = "") -> Iterator[Scenario]:
-        """In order. ``folder``: the beginning of a path below features; ``name``: a part of the id or the name."""
+        """Return the scenarios in order, filtered by path prefix (``folder``) and by id or name substring."""
         features = self.directory / "features"
         for path in sorted(features.rglob("*.feature")):
             where = path.relative_to(features).with_suffix("")

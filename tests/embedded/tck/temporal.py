@@ -28,7 +28,7 @@ def text(kind: str, parts: tuple[Any, ...]) -> str:
         case "duration":
             return _duration(*parts)
         case _:
-            raise ValueError(f"{kind} is no temporal type")
+            raise ValueError(f"{kind} is not a temporal type")
 
 
 def _date(days: int) -> str:

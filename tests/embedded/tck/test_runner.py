@@ -1,4 +1,4 @@
-"""The runner catches wrong answers: right ones pass, and each kind of lie about them is found and named."""
+"""The TCK runner accepts correct results, and detects and classifies each kind of wrong one."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ Answer = Table | QueryFailure
 
 
 class Liar:
-    """The embedded adapter, except that the last answers and states are not what they were."""
+    """The embedded adapter, with faults injected into its results and states."""
 
     name = "liar"
 
@@ -80,7 +80,7 @@ class _LyingGraph:
         return self.liar.lie_about_state(state) if self.asked else state
 
 
-def test_right_answers_pass(suite: Suite) -> None:
+def test_correct_results_pass(suite: Suite) -> None:
     scenarios = list(suite.scenarios())
     assert len(scenarios) == 7
     for scenario in scenarios:
@@ -169,7 +169,7 @@ LIES: list[tuple[str, str, Callable[[Answer], Answer]]] = [
 
 
 @pytest.mark.parametrize(("name", "wrong", "lie"), LIES)
-def test_a_planted_answer_is_caught(
+def test_an_injected_wrong_result_is_caught(
     suite: Suite, name: str, wrong: str, lie: Callable[[Answer], Answer]
 ) -> None:
     assert judge(suite, scenario_called(suite, name), Liar(lie)).wrong == wrong
@@ -183,7 +183,7 @@ def test_a_planted_answer_is_caught(
         ("lists", cell(0, 0, [1, 2, 3])),
     ],
 )
-def test_what_may_differ_is_not_called_wrong(
+def test_permitted_differences_pass(
     suite: Suite, name: str, lie: Callable[[Answer], Answer]
 ) -> None:
     assert judge(suite, scenario_called(suite, name), Liar(lie)).passed
@@ -192,7 +192,7 @@ def test_what_may_differ_is_not_called_wrong(
 @pytest.mark.parametrize("name", ["scalars", "writes", "an error"])
 @pytest.mark.parametrize("kind", ["nodes", "relationships", "labels", "properties"])
 @pytest.mark.parametrize("more", [True, False])
-def test_a_planted_side_effect_is_caught(suite: Suite, name: str, kind: str, more: bool) -> None:
+def test_an_injected_side_effect_is_caught(suite: Suite, name: str, kind: str, more: bool) -> None:
     def lie(state: State) -> State:
         found = sorted(getattr(state, kind), key=repr)
         return replace(state, **{kind: frozenset([*found, "planted"] if more else found[1:])})
@@ -201,18 +201,18 @@ def test_a_planted_side_effect_is_caught(suite: Suite, name: str, kind: str, mor
     assert judge(suite, scenario_called(suite, name), Liar(state=lie)).wrong == "side effects"
 
 
-def test_a_wrong_answer_to_the_control_query_is_caught(suite: Suite) -> None:
+def test_a_wrong_control_query_result_is_caught(suite: Suite) -> None:
     liar = Liar(cell(0, 0, 2), at="(c:C)")
     assert judge(suite, scenario_called(suite, "writes"), liar).wrong == "values"
 
 
-def test_an_error_that_nobody_asked_about_is_caught(suite: Suite) -> None:
+def test_an_unexpected_error_is_caught(suite: Suite) -> None:
     scenario = scenario_called(suite, "an error")
     unjudged = replace(scenario, steps=scenario.steps[:-1])
     assert judge(suite, unjudged, Embedded()).wrong == "unexpected error"
 
 
-def test_a_set_up_that_fails_is_not_passed_over(suite: Suite) -> None:
+def test_a_failed_setup_is_reported(suite: Suite) -> None:
     broken = Step("having executed:", "CREATE (:A", ())
     scenario = scenario_called(suite, "scalars")
     assert (
@@ -221,7 +221,7 @@ def test_a_set_up_that_fails_is_not_passed_over(suite: Suite) -> None:
     )
 
 
-def test_a_step_that_nobody_reads_is_not_passed_over(suite: Suite) -> None:
+def test_an_unknown_step_is_reported(suite: Suite) -> None:
     unknown = Step("the moon should be full", None, ())
     scenario = scenario_called(suite, "scalars")
     verdict = judge(suite, replace(scenario, steps=(*scenario.steps, unknown)), Embedded())
@@ -253,12 +253,12 @@ def test_literals_are_read_and_written(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "1 2", "[1", "'open", "(:A", "{k 1}", "<()-[:T]-()>", "no"])
-def test_what_is_no_literal_is_refused(text: str) -> None:
+def test_invalid_literals_are_rejected(text: str) -> None:
     with pytest.raises(literals.LiteralError):
         literals.parse(text)
 
 
-def test_sameness_is_exact_where_it_must_be() -> None:
+def test_equality_is_exact_where_it_must_be() -> None:
     assert key(0.0) == key(-0.0)
     assert key(float("nan")) == key(float("nan"))
     assert key(1) != key(1.0)
@@ -290,7 +290,7 @@ def test_temporal_text(kind: str, parts: tuple[Any, ...], text: str) -> None:
     assert temporal.text(kind, parts) == text
 
 
-def test_a_side_effect_that_there_is_not_is_refused() -> None:
+def test_an_unknown_side_effect_is_rejected() -> None:
     sentence = "the side effects should be:"
     with pytest.raises(ValueError, match=r"no side effect \+triples"):
         read(Step(sentence, None, (("+triples", "1"),)))

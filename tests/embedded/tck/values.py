@@ -59,7 +59,7 @@ def convert(value: Any, special: Callable[[Any], Any]) -> Any:
 
 
 def key(value: Any, *, ordered: bool = True) -> Hashable:
-    """``ordered`` False: the elements of lists, at any depth, in any order."""
+    """Return a comparison key. Unless ``ordered``, list order is ignored at every depth."""
 
     def of(item: Any) -> Hashable:
         return key(item, ordered=ordered)
@@ -89,7 +89,7 @@ def key(value: Any, *, ordered: bool = True) -> Hashable:
 
 
 def render(value: Any) -> str:
-    """As the suite writes it."""
+    """Format a value in TCK notation."""
     match value:
         case None:
             return "null"

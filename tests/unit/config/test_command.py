@@ -1,4 +1,4 @@
-"""``samyama config`` and how ``samyama server`` refuses to start: words, and exit codes."""
+"""Messages and exit codes of ``samyama config``, and of ``samyama server`` startup errors."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def samyama(
     return samyama_command(*arguments, cwd=cwd, timeout_s=60, **variables)
 
 
-def test_show_says_where_values_come_from(tmp_path: Path) -> None:
+def test_show_reports_origins(tmp_path: Path) -> None:
     (tmp_path / "samyama.toml").write_text("[log]\nlevel = 'debug'\n")
     shown = samyama("config", "show", "--origin", cwd=tmp_path, SAMYAMA_NODE__ID="4").stdout
     assert re.search(r'^log\.level = "debug" +# samyama\.toml$', shown, re.MULTILINE)
@@ -55,7 +55,7 @@ def test_check_refuses_what_the_server_would_refuse(tmp_path: Path) -> None:
     assert f"procedures.file: {file}: cannot be read" in checked.stderr
 
 
-def test_check_warns_of_addresses_that_nobody_can_dial(tmp_path: Path) -> None:
+def test_check_warns_of_unreachable_addresses(tmp_path: Path) -> None:
     everywhere = {
         "SAMYAMA_LISTEN__INSECURE": "true",
         "SAMYAMA_LISTEN__BOLT": "0.0.0.0:7687",
@@ -83,7 +83,7 @@ def test_a_port_in_use_is_named_with_its_setting(tmp_path: Path, listener: str) 
         taken.listen()
         address = f"127.0.0.1:{taken.getsockname()[1]}"
         data = str(tmp_path / "data")
-        # A node that is alone opens its peer port only if it is to speak with others.
+        # A standalone node opens its peer port only if it is configured for peers.
         others = {"SAMYAMA_CLUSTER__UNPROVEN_PEERS_ALLOWED": "true"}
         done = samyama("server", "--data", data, *ports(), f"--{listener}", address, **others)
     assert done.returncode == Exit.REJECTED
@@ -91,7 +91,7 @@ def test_a_port_in_use_is_named_with_its_setting(tmp_path: Path, listener: str) 
     assert "Traceback" not in done.stderr
 
 
-def test_a_directory_that_cannot_be_is_named(tmp_path: Path) -> None:
+def test_an_invalid_directory_is_reported(tmp_path: Path) -> None:
     in_the_way = tmp_path / "file"
     in_the_way.write_text("not a directory")
     done = samyama("server", "--data", str(in_the_way), *ports())
@@ -109,21 +109,21 @@ def test_a_directory_that_cannot_be_is_named(tmp_path: Path) -> None:
         (["--config", "nowhere.toml"], "nowhere.toml: cannot be read"),
     ],
 )
-def test_a_wrong_command_line_is_refused(tmp_path: Path, arguments: list[str], said: str) -> None:
+def test_an_invalid_command_line_is_rejected(tmp_path: Path, arguments: list[str], said: str) -> None:
     done = samyama("server", *arguments, cwd=tmp_path)
     assert done.returncode == Exit.USAGE
     assert said in done.stderr
     assert "Traceback" not in done.stderr
 
 
-def test_exit_codes_are_what_the_reference_says() -> None:
+def test_exit_codes_match_the_reference() -> None:
     assert set(MEANINGS) == set(Exit)
     page = (ROOT / "docs/reference/cli.md").read_text("utf-8")
     for code, meaning in MEANINGS.items():
         assert f"| {code.value} | {meaning} |" in page
 
 
-def test_what_no_command_expected_ends_as_a_bug(tmp_path: Path) -> None:
+def test_an_unexpected_exception_is_reported_as_a_bug(tmp_path: Path) -> None:
     code = (
         "import sys; sys.argv = ['samyama', 'config', 'show']\n"
         "import samyama._cli.config_command as c\n"
@@ -166,7 +166,7 @@ def test_every_command_shows_an_example() -> None:
 
 
 @pytest.mark.parametrize("command", ["show", "graph"])
-def test_a_directory_without_a_log_is_said(tmp_path: Path, command: str) -> None:
+def test_a_directory_without_a_log_is_reported(tmp_path: Path, command: str) -> None:
     done = samyama("log", command, str(tmp_path))
     assert done.returncode == Exit.USAGE
     assert f"{tmp_path}: no log found" in done.stderr

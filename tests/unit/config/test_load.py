@@ -1,4 +1,4 @@
-"""Layers of configuration: who wins, where a value came from, and what is said of one that cannot be."""
+"""Configuration layers: precedence, origins and validation errors."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def test_later_layers_win_and_every_value_knows_its_origin(tmp_path: Path) -> No
     assert loaded.origins["listen.bolt"] == "default"
 
 
-def test_texts_of_variables_become_values_of_their_keys() -> None:
+def test_environment_variables_are_parsed_by_setting_type() -> None:
     environment = {
         "SAMYAMA_STORAGE__FSYNC": "false",
         "SAMYAMA_NODE__DATA_DIRECTORY": "123",
@@ -110,7 +110,7 @@ def test_texts_of_variables_become_values_of_their_keys() -> None:
         ),
     ],
 )
-def test_what_is_wrong_is_said_with_its_key_and_origin(
+def test_errors_include_the_key_and_origin(
     tmp_path: Path, text: str, said: str
 ) -> None:
     file = write(tmp_path, text)
@@ -119,12 +119,12 @@ def test_what_is_wrong_is_said_with_its_key_and_origin(
     assert said in str(caught.value)
 
 
-def test_a_wrong_variable_is_named() -> None:
+def test_an_invalid_variable_is_reported() -> None:
     with pytest.raises(ConfigError, match=r"SAMYAMA_LISTEN__BLOT: no key .* `listen.bolt`\?"):
         load(None, {"SAMYAMA_LISTEN__BLOT": "x"})
 
 
-def test_a_file_that_is_not_there_is_named_unless_it_is_the_usual_one(
+def test_a_missing_file_is_an_error_unless_it_is_the_default(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with pytest.raises(ConfigError, match=r"nothing\.toml: cannot be read"):
@@ -144,7 +144,7 @@ def test_a_file_that_is_not_there_is_named_unless_it_is_the_usual_one(
         ([{"id": 1}, *MEMBERS[1:]], "cluster.members: "),
     ],
 )
-def test_a_member_list_that_cannot_be_is_refused(members: list[object], said: str) -> None:
+def test_an_invalid_member_list_is_rejected(members: list[object], said: str) -> None:
     with pytest.raises(ConfigError) as caught:
         load(None, {}, {"cluster.members": members})
     assert said in str(caught.value)

@@ -1,4 +1,4 @@
-"""``python -m tests.unit.fuzz --minutes 60``: texts for the parser and the compiler, until time is up."""
+"""``python -m tests.unit.fuzz --minutes 60``: fuzzes the parser and the compiler."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ PROGRESS_S = 10.0
 
 @click.command()
 @click.option("--minutes", type=float, default=1.0)
-@click.option("--texts", type=int, help="Stop after so many texts.")
-@click.option("--seed", default=1, help="The same seed makes the same texts.")
-@click.option("--findings", default=20, help="Stop after so many findings.")
+@click.option("--texts", type=int, help="Stop after this many inputs.")
+@click.option("--seed", default=1, help="Seed for the input generator.")
+@click.option("--findings", default=20, help="Stop after this many findings.")
 @click.option("--json", "report", type=click.Path(path_type=Path), help="The summary.")
 def main(minutes: float, texts: int | None, seed: int, findings: int, report: Path | None) -> None:
     """Fuzz the Cypher front end."""
@@ -29,7 +29,7 @@ def main(minutes: float, texts: int | None, seed: int, findings: int, report: Pa
     counts: Counter[str] = Counter()
     broken: list[str] = []
     number = 0
-    click.echo(f"{len(corpus()):,} texts to begin with")
+    click.echo(f"{len(corpus()):,} seed inputs")
     while time.monotonic() - began < minutes * 60 and (texts is None or number < texts):
         choices = Choices(Seeded(seed * 1_000_003 + number))
         number += 1
@@ -71,7 +71,7 @@ def _kind(found: BrokenProperty) -> str:
 
 
 def _reduced(choices: Choices, found: BrokenProperty) -> BrokenProperty:
-    """The same fault by a shorter text, where one is found soon."""
+    """Try to find a shorter input with the same failure."""
     best = found
 
     def still(made: list[int]) -> bool:
@@ -92,7 +92,7 @@ def _reduced(choices: Choices, found: BrokenProperty) -> BrokenProperty:
 
 
 def _cut(found: BrokenProperty) -> BrokenProperty:
-    """Pieces of the text itself taken out, while the fault stays."""
+    """Delete pieces of the input while the failure persists."""
     text = found.text
     size = len(text) // 2
     tries = 600

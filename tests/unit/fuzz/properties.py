@@ -1,7 +1,7 @@
-"""What must hold of any text at all that is parsed or compiled.
+"""Properties that must hold for any input to the parser or compiler.
 
-Nothing is raised but CypherError; its position lies within the text and its line and column agree with it; nesting has
-a limit with a name; time grows about as the text does; and a text that parses comes back from its tree.
+Only CypherError is raised, with an in-range offset and a matching line and column. Excessive nesting has a specific
+error, time is roughly linear, and valid input round-trips through its syntax tree.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from samyama._cypher.parser import parse
 
 __all__ = ["BrokenProperty", "check_text"]
 
-#: A text of so many characters may take so long, whatever it is; far above what is measured (20 us a character).
+#: The time budget by input length, far above the measured 20 us per character.
 SECONDS_AT_LEAST, SECONDS_PER_CHARACTER = 2.0, 0.001
 
 
@@ -42,7 +42,7 @@ _COMPILE = partial(compile_text, procedures=_core.built_in_procedures())
 
 
 def check_text(text: str) -> bool:
-    """Does it parse? Raises: BrokenProperty."""
+    """Return whether the input parses. Raise BrokenProperty on a violation."""
     began = time.process_time()
     tree = _guarded(text, parse, "parse")
     _guarded(text, _COMPILE, "compile")
@@ -53,13 +53,13 @@ def check_text(text: str) -> bool:
         try:
             _check_round_trip(text, tree)
         except RecursionError:
-            # A sum of thousands is a tree as deep: what writes it again goes down, the parser did not.
+            # A long sum is a deep tree. The printer recurses into it, unlike the parser.
             return True
     return tree is not None
 
 
 def _guarded(text: str, function: Callable[[str], object], name: str) -> object | None:
-    """What the function gives; None if it says that the text is wrong."""
+    """Return the function's result, or None if it rejects the input."""
     try:
         return function(text)
     except CypherError as error:
@@ -79,11 +79,11 @@ def _check_error(text: str, error: CypherError) -> None:
             f"line {error.line}, column {error.column}; it is {line}, {column}", text
         )
     if not (error.error_type and error.phase and error.detail and error.summary):
-        raise BrokenProperty("an error without type, phase, detail or words", text)
+        raise BrokenProperty("an error without type, phase, detail or message", text)
 
 
 def _without_names(tree: ast.Statement) -> object:
-    """A column without an alias is named by the text that it was read from. LET is written again as WITH."""
+    """Normalize a tree: unaliased columns are named after their source text, and LET is printed as WITH."""
     for node in walk(tree):
         if isinstance(node, ast.Item) and not node.aliased:
             node.name = ""
@@ -100,7 +100,7 @@ def _check_round_trip(text: str, tree: ast.Statement) -> None:
         if error.detail == "NestingTooDeep":
             return  # Parentheses are levels too.
         raise BrokenProperty(
-            f"what was written again does not parse: {error.summary}: {again}", text
+            f"the printed query does not parse: {error.summary}: {again}", text
         ) from None
     if _without_names(twin) != _without_names(tree):
-        raise BrokenProperty(f"written again it is another: {again}", text)
+        raise BrokenProperty(f"the printed query has a different tree: {again}", text)

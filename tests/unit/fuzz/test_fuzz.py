@@ -1,4 +1,4 @@
-"""A slice of what ``make long NAME=fuzz-cypher`` does, and the places where parsers break, one by one."""
+"""A short run of ``make long NAME=fuzz-cypher``, and parser edge cases."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from samyama._cypher.parser.cursor import DEPTH_MAX
 TEXTS = 500
 
 
-def test_a_slice_of_texts_breaks_nothing() -> None:
+def test_a_short_fuzz_run_passes() -> None:
     counts = {True: 0, False: 0}
     for number in range(TEXTS):
         counts[check_text(text_of(Choices(Seeded(number))))] += 1
@@ -22,11 +22,11 @@ def test_a_slice_of_texts_breaks_nothing() -> None:
     assert counts[False] > TEXTS / 10, "and some of it is not"
 
 
-def test_what_there_is_to_begin_with_is_parsed_and_comes_back() -> None:
+def test_the_corpus_round_trips() -> None:
     assert sum(map(check_text, corpus())) > 600
 
 
-#: Each stands for a fault that ``make long NAME=fuzz-cypher`` or the corpus has found.
+#: Each reproduces a bug found by ``make long NAME=fuzz-cypher`` or the corpus.
 FOUND = [
     "DETACH DELETE[[a IN EXISTS{MATCH()MATCH()RETURN a ORDER BY a SKIP 1 LIMIT a}WHERE a:a|(a)]^a]RETURN a ORDER BY a",
     "RETURN [a IN [1] WHERE (a:X|a) | a]",
@@ -36,11 +36,11 @@ FOUND = [
 
 
 @pytest.mark.parametrize("text", FOUND)
-def test_what_was_found_stays_mended(text: str) -> None:
+def test_fuzzer_regressions(text: str) -> None:
     assert check_text(text), "it is Cypher"
 
 
-def test_mutations_change_texts() -> None:
+def test_mutations_change_the_input() -> None:
     changed = [mutated(Choices(Seeded(number))) not in corpus() for number in range(50)]
     assert sum(changed) > 40
 
@@ -62,7 +62,7 @@ def test_mutations_change_texts() -> None:
         ("1e309", False),
     ],
 )
-def test_numbers_at_the_edge(literal: str, is_right: bool) -> None:
+def test_boundary_numbers(literal: str, is_right: bool) -> None:
     text = f"RETURN {literal} AS x"
     check_text(text)
     if is_right:
@@ -90,7 +90,7 @@ def test_numbers_at_the_edge(literal: str, is_right: bool) -> None:
         ("EXISTS { RETURN ", " AS x }", "1"),
     ],
 )
-def test_nesting_has_a_limit_with_a_name(opening: str, closing: str, core: str) -> None:
+def test_excessive_nesting_has_a_specific_error(opening: str, closing: str, core: str) -> None:
     def text(depth: int) -> str:
         return f"RETURN {opening * depth}{core}{closing * depth} AS x"
 
@@ -102,7 +102,7 @@ def test_nesting_has_a_limit_with_a_name(opening: str, closing: str, core: str) 
         check_text(text(depth))
 
 
-def test_what_breaks_is_told() -> None:
+def test_violations_are_reported() -> None:
     """The properties can fail: an error outside its text, and an exception of another kind."""
 
     class Wrong(Exception):

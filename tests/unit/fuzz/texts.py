@@ -1,7 +1,7 @@
-"""Texts to throw at the parser: mutated texts of the openCypher TCK, texts made by a loose grammar, and hard ones.
+"""Fuzzer inputs: mutated TCK queries, output of a loose grammar, and edge cases.
 
-What the grammar makes is mostly not Cypher, but near it. The hard ones are what parsers break on: numbers around 2^63,
-deep nesting, long tokens, odd Unicode, openings without ends.
+The grammar mostly produces almost-valid Cypher. Edge cases include numbers around 2^63, deep nesting, long tokens,
+unusual Unicode and unclosed delimiters.
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ _STRINGS = (
 
 @functools.cache
 def corpus() -> tuple[str, ...]:
-    """Texts that mean something: of the suite if it is there, of the scripts of features, of the generators."""
+    """Seed queries from the TCK (if available), the feature scripts and the generators."""
     from tests.support.generators.choices import Seeded
 
     texts = [generate_query(Choices(Seeded(seed))).text for seed in range(300)]
@@ -145,7 +145,7 @@ def _token(choices: Choices) -> str:
 
 
 def mutated(choices: Choices) -> str:
-    """A text with pieces taken out, doubled, swapped, replaced, or from another text."""
+    """Delete, duplicate, swap, replace or splice pieces of a query."""
     text = choices.pick(corpus())
     for _ in range(choices.between(1, 4)):
         at = choices.below(len(text) + 1)
@@ -262,7 +262,7 @@ _RULES: dict[str, tuple[str, ...]] = {
 
 
 def grammar(choices: Choices) -> str:
-    """By rules, deeper ones becoming rarer."""
+    """Expand grammar rules, with deeper expansions less likely."""
     import re
 
     def expand(symbol: str, depth: int) -> str:
@@ -328,7 +328,7 @@ _STATEMENTS = (
 
 
 def nested(choices: Choices) -> str:
-    """Something within itself, closed or not, as deep as a parser would rather not go."""
+    """Generate a deeply nested construct, possibly unclosed."""
     depth = choices.pick((3, 30, 119, 121, 130, 400, 3_000))
     if choices.chance(30):
         opening, closing, core = choices.pick(_STATEMENTS)
@@ -339,7 +339,7 @@ def nested(choices: Choices) -> str:
 
 
 def long(choices: Choices) -> str:
-    """Something many times in a row."""
+    """Generate a long repetition."""
     count = choices.pick((10, 1_000, 20_000))
     piece = choices.pick(
         (

@@ -1,5 +1,4 @@
-"""The generators do what is asked of them: the same case from the same decisions, text that parses and comes back from
-its tree, cases that shrink, and enough queries that find something."""
+"""The generators are deterministic, and their queries round-trip, shrink and often return rows."""
 
 from __future__ import annotations
 
@@ -25,7 +24,7 @@ def _unnamed(tree: ast.Statement) -> object:
     return shape(tree)
 
 
-def test_a_case_is_told_again_from_its_decisions() -> None:
+def test_a_case_is_replayed_from_its_decisions() -> None:
     for seed in range(30):
         first = Choices(Seeded(seed))
         text = generate_query(first).text
@@ -34,7 +33,7 @@ def test_a_case_is_told_again_from_its_decisions() -> None:
 
 @settings(max_examples=40, deadline=None, derandomize=True, suppress_health_check=list(HealthCheck))
 @given(st.data())
-def test_what_is_generated_parses_and_comes_back_from_its_tree(data: st.DataObject) -> None:
+def test_generated_queries_round_trip(data: st.DataObject) -> None:
     choices = Choices(HypothesisSource(data))
     text = generate_query(choices).text if choices.chance(60) else generate_write(choices).text
     tree = parse(text)

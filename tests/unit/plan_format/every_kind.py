@@ -1,4 +1,4 @@
-"""One plan that holds every operator, expression and item the document knows, with every field set."""
+"""One plan that holds every operator, expression and item of the plan format, with every field set."""
 
 from __future__ import annotations
 

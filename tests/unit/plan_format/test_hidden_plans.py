@@ -1,7 +1,7 @@
-"""The queries with which the executor is asked for what a user may not see.
+"""Plan fixtures for the executor's access control tests.
 
-``crates/exec/tests/fixtures/hidden.cypher`` has one query a line, and ``hidden.plans`` beside it the plan of each, as
-hexadecimal digits. ``crates/exec/tests/hidden.rs`` runs them. ``--update`` writes the plans anew.
+``crates/exec/tests/fixtures/hidden.cypher`` has one query per line, and ``hidden.plans`` beside it the plan of each,
+as hexadecimal digits. ``crates/exec/tests/hidden.rs`` runs them. ``--update`` regenerates the plans.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from samyama._engine.procedures import built_in
 QUERIES = ROOT / "crates/exec/tests/fixtures/hidden.cypher"
 PLANS = QUERIES.with_suffix(".plans")
 
-#: What the graph of the test has, as far as plans depend on it.
+#: The parts of the test graph's catalogue that affect plans.
 CATALOG = Catalog(
     nodes=5000,
     relationships=9000,
@@ -30,7 +30,7 @@ CATALOG = Catalog(
 )
 
 
-def test_the_plans_are_what_the_front_end_makes_of_the_queries(update: bool) -> None:
+def test_the_plan_fixtures_are_up_to_date(update: bool) -> None:
     made = [
         compile_plan(text, catalog=CATALOG, registry=built_in())
         for text in QUERIES.read_text("utf-8").splitlines()

@@ -1,7 +1,7 @@
-"""The plan document as both languages see it.
+"""Python and Rust agree on the plan format.
 
 ``crates/exec/tests/fixtures/every_kind.plan.hex`` is what msgspec writes for a plan with everything in it; the test
-``crates/exec/tests/plan_document.rs`` reads the same file. ``--update`` writes it anew.
+``crates/exec/tests/plan_document.rs`` reads the same file. ``--update`` regenerates it.
 """
 
 from __future__ import annotations
@@ -16,15 +16,15 @@ from samyama._cypher import plan as p
 FIXTURE = ROOT / "crates/exec/tests/fixtures/every_kind.plan.hex"
 
 
-def test_the_sample_holds_every_kind_there_is() -> None:
-    """A kind added to the module must be added to the sample, or Rust would never be asked about it."""
+def test_the_sample_covers_every_kind() -> None:
+    """A kind added to the module must be added to the sample, or Rust would never be tested on it."""
     found = every_kind.kinds(msgspec.msgpack.decode(p.encode(every_kind.plan())), set())
     abstract = {"Node_", "Operator_", "LabelExpression"}
     assert found == every_kind.tags() - abstract
 
 
-def test_the_committed_bytes_are_what_msgspec_writes(update: bool) -> None:
-    """The Rust side is tested on these bytes, so they must be today's."""
+def test_the_committed_bytes_are_up_to_date(update: bool) -> None:
+    """The Rust side is tested on these bytes, so they must be current."""
     data = p.encode(every_kind.plan())
     if update:
         text = data.hex()
@@ -32,7 +32,7 @@ def test_the_committed_bytes_are_what_msgspec_writes(update: bool) -> None:
     assert bytes.fromhex(FIXTURE.read_text()) == data, "run this test with --update"
 
 
-def test_the_bytes_read_back() -> None:
+def test_the_bytes_round_trip() -> None:
     """Encode and decode are inverse (compared as bytes: the sample holds NaN)."""
     data = p.encode(every_kind.plan())
     assert p.encode(p.decode(data)) == data

@@ -1,8 +1,7 @@
-"""The statements of simulated clients, as the simulator embeds them.
+"""The plans that the simulator embeds for its clients.
 
-``crates/sim/plans/NAME.cypher`` is the text, ``NAME.plan`` beside it what the front end makes of it;
-``--update`` writes the plans anew. Simulated clusters run them, so a plan that is not today's would test a
-program that nobody ships.
+``crates/sim/plans/NAME.plan`` is compiled from ``NAME.cypher``; ``--update`` regenerates it. With a stale plan, the
+simulator would not test what is shipped.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from samyama._cypher.compile import compile_plan
 
 PLANS = ROOT / "crates/sim/plans"
 
-#: What the simulated graphs have: the index behind the constraint that every run begins with.
+#: Every simulation starts with one constraint and its backing index.
 CATALOG = Catalog(
     labels={"Register": 8},
     keys=["key", "value"],
@@ -33,7 +32,7 @@ def texts() -> list[Path]:
 
 
 @pytest.mark.parametrize("path", texts(), ids=lambda path: path.stem)
-def test_a_plan_is_what_the_front_end_makes_of_its_text(path: Path, update: bool) -> None:
+def test_the_plan_is_up_to_date(path: Path, update: bool) -> None:
     made = plan.encode(compile_plan(path.read_text("utf-8").strip(), catalog=CATALOG))
     kept = path.with_suffix(".plan")
     if update:

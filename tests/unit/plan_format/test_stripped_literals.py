@@ -1,4 +1,4 @@
-"""What the plan cache strips must be what the parser reads as literals: else one text is given the plan of another."""
+"""The plan cache must strip exactly the parser's literals, or a query could get another query's plan."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import pytest
 from samyama._cypher.compile import compile_plan
 
 
-def test_a_span_that_is_no_token_is_noticed() -> None:
+def test_a_span_that_is_not_a_token_is_detected() -> None:
     text = "RETURN 1_0.25"
     compile_plan(text, [(7, 13)])
     for span in [(7, 8), (10, 13), (0, 13)]:

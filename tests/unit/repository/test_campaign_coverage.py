@@ -1,6 +1,6 @@
 """Every command, kind of statement and setting is in the campaign, or is exempt with a reason.
 
-What the campaign has is read from the source of its operations, so there is no list that could claim too much.
+Coverage is derived from the source of the campaign's operations, so it cannot be overstated.
 """
 
 from __future__ import annotations

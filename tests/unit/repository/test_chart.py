@@ -1,4 +1,4 @@
-"""The chart against Neo4j, and the figures that are quoted beside it, are those of the benchmark's results."""
+"""The Neo4j comparison chart and the quoted figures match the benchmark results."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ def _below(arrows: dict[str, list[str]], crate: str) -> set[str]:
     return {lower for used in arrows.get(crate, []) for lower in {used} | _below(arrows, used)}
 
 
-def test_the_drawing_of_the_crates_is_true() -> None:
+def test_the_crate_diagram_is_accurate() -> None:
     """A crate uses exactly those crates, directly or not, to which the arrows on the architecture page lead."""
     page = (ROOT / "docs/architecture/index.md").read_text("utf-8")
     drawn = {
@@ -54,11 +54,11 @@ def test_a_cycle_is_found_however_it_is_written(line: str) -> None:
     assert modules.cycles(files, "x") == [["a", "b"]]
 
 
-def test_no_name_stands_for_three_rust_types() -> None:
+def test_no_name_is_shared_by_three_rust_types() -> None:
     assert not figures.shared_names(figures.product(structure.read_files()), ".rs")
 
 
-def test_the_rust_files_that_documents_and_comments_name_exist() -> None:
+def test_referenced_rust_files_exist() -> None:
     named = {
         (str(path.relative_to(ROOT)), name)
         for path in structure.tracked(".md", ".py", ".rs")
@@ -76,7 +76,7 @@ def test_only_the_raft_crate_and_the_simulator_name_openraft() -> None:
 @pytest.mark.parametrize(
     "word", ["TODO", "FIXME", "XXX", "unimplemented!", "todo!(", "NotImplementedError"]
 )
-def test_nothing_calls_itself_unfinished(word: str) -> None:
+def test_there_are_no_unfinished_work_markers(word: str) -> None:
     found = [
         f"{path.relative_to(ROOT)}:{number}"
         for path in structure.tracked(".py", ".rs")
@@ -99,7 +99,7 @@ def test_no_machine_path_is_committed() -> None:
     assert not found, f"paths of one machine: {found}"
 
 
-def test_links_in_documents_lead_somewhere() -> None:
+def test_links_in_documents_resolve() -> None:
     broken = []
     for path in structure.tracked(".md"):
         text = re.sub(r"```.*?```", "", path.read_text("utf-8"), flags=re.DOTALL)
@@ -121,7 +121,7 @@ def test_referenced_pages_and_decision_records_exist() -> None:
     assert not missing, "\n".join(missing)
 
 
-def test_every_dependency_has_its_reason() -> None:
+def test_every_dependency_is_justified() -> None:
     import tomllib
 
     reasons = (ROOT / "docs/dependencies.md").read_text("utf-8")
@@ -188,7 +188,7 @@ def test_every_dependency_is_used() -> None:
     assert not workspace.keys() - declared, "dependencies of the workspace that no crate declares"
 
 
-def test_numbers_in_the_configuration_say_their_unit() -> None:
+def test_numeric_settings_name_their_unit() -> None:
     import msgspec
 
     from samyama._engine.config.schema import Settings
@@ -220,7 +220,7 @@ def test_numbers_in_the_configuration_say_their_unit() -> None:
                 )
 
 
-def test_the_configuration_reference_is_what_the_schema_says() -> None:
+def test_the_configuration_reference_matches_the_schema() -> None:
     from samyama._engine.config.reference import render
 
     page = "docs/reference/configuration.md"

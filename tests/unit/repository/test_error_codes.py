@@ -1,4 +1,4 @@
-"""The table of error codes is what the sources can say."""
+"""The error code table matches the source code."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from samyama._base import codes
 from samyama._engine.error_codes import ERROR_CODES
 from samyama.errors import SamyamaError
 
-#: Behind it there are only tests; a single item that tests need ends nothing.
+#: Only tests follow this marker. A single test-only item does not match it.
 _TESTS = re.compile(r"#\[cfg\(test\)\]\n(?:#\[.*\n)*mod \w+ \{")
 _CODE = re.compile(r'"(Neo\.(?:ClientError|TransientError|DatabaseError)\.\w+\.\w+)"')
 
@@ -50,7 +50,7 @@ def test_python_code_uses_named_status_codes() -> None:
     assert [file.name for file in files if literal.search(file.read_text("utf-8"))] == ["codes.py"]
 
 
-def test_rows_stand_once_and_say_something() -> None:
+def test_rows_are_unique_and_described() -> None:
     names = [one.code for one in ERROR_CODES]
     assert len(names) == len(set(names))
     for one in ERROR_CODES:

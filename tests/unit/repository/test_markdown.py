@@ -1,4 +1,4 @@
-"""Pages whose blocks are run change only where a result has changed."""
+"""Updating an executable Markdown page changes only its results."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_results_are_replaced_and_the_rest_stays(tmp_path: Path) -> None:
     assert with_results(path, ["result"], answered) == now
 
 
-def test_a_block_without_an_end_is_refused(tmp_path: Path) -> None:
+def test_an_unterminated_block_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "page.md"
     path.write_text(PAGE + "```sum\n", "utf-8")
     with pytest.raises(ValueError, match=r"page.md:17: unterminated block"):

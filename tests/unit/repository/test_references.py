@@ -1,4 +1,4 @@
-"""Generated pages are what their sources say, and what is public is what the pages list."""
+"""Generated pages are up to date, and list exactly the public API."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ PAGES = reference_pages.pages()
 
 
 @pytest.mark.parametrize("path", PAGES)
-def test_the_page_is_what_its_source_says(path: str, update: bool) -> None:
+def test_the_page_is_up_to_date(path: str, update: bool) -> None:
     text = PAGES[path]()
     if update:
         (ROOT / path).parent.mkdir(parents=True, exist_ok=True)
@@ -23,7 +23,7 @@ def test_the_page_is_what_its_source_says(path: str, update: bool) -> None:
 
 
 @pytest.mark.parametrize("name", reference_pages.PUBLIC_MODULES)
-def test_all_lists_what_is_public(name: str) -> None:
+def test_all_lists_the_public_names(name: str) -> None:
     module = importlib.import_module(name)
     assert sorted(module.__all__, key=lambda n: (n[0] == "_", n.lower())) == sorted(
         set(module.__all__), key=lambda n: (n[0] == "_", n.lower())

@@ -21,7 +21,7 @@ def test_a_link_to_a_source_file_leads_to_the_repository_if_there_is_one() -> No
     assert links(link) == "`make`"
 
 
-def test_a_dead_link_is_refused_but_code_is_no_link() -> None:
+def test_a_dead_link_is_rejected_but_code_is_ignored() -> None:
     with pytest.raises(FileNotFoundError, match=r"links to missing\.rs"):
         links("[it](missing.rs)")
     text = "`[r](b)` [it](https://example.org)\n```\n`a` [r](b)\n```\n"

@@ -9,7 +9,7 @@ from tools import step
 
 
 @pytest.mark.parametrize("ending", ["exit 3", "kill -9 $$"])
-def test_one_failure_fails_the_whole(ending: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_one_failure_fails_the_run(ending: str, capsys: pytest.CaptureFixture[str]) -> None:
     steps = ["A", "echo", "hidden", "--and", "B", "sh", "-c", f"echo reason >&2; {ending}"]
     assert step.main([*steps, "--and", "--show", "C", "printf", r"bar\rshown"]) == 1
     printed = capsys.readouterr().out

@@ -1,8 +1,8 @@
-"""Golden scripts of the static pass: queries, and what is said of them before anything runs.
+"""Golden tests of semantic analysis.
 
-A script is a page of Markdown with pairs of fenced blocks: `cypher` (one query) and either `error` (the words of the
-TCK, the GQL status, the message) or `variables` (the query is right: what each variable can hold). `--update` writes
-the second block of each pair anew; whoever does so reads the difference.
+A script is a Markdown page with pairs of fenced blocks: `cypher` (one query) and either `error` (the TCK
+classification, the GQL status, the message) or `variables` (the inferred types of a valid query). `--update`
+regenerates the second blocks; review the diff.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def answer(query: str) -> Block:
 
 
 def run(block: Block) -> list[Block]:
-    """A query with its answer as it is now."""
+    """Return a query with its current result."""
     return [block, answer(block.text.rstrip())] if block.language == "cypher" else [block]
 
 
@@ -43,6 +43,6 @@ def test_script(path: Path, update: bool) -> None:
     markdown.compare(path, markdown.with_results(path, ["error", "variables"], run), update)
 
 
-def test_there_is_a_gallery() -> None:
+def test_the_scripts_have_enough_examples() -> None:
     errors = sum(path.read_text("utf-8").count("```error") for path in SCRIPTS)
     assert errors >= 100, "the gallery of wrong queries shrinks"

@@ -34,12 +34,12 @@ static SAMPLE: LazyLock<Vec<(String, Vec<u8>)>> = LazyLock::new(|| {
     files.iter().map(|(name, file)| (name.clone(), locked(&file.0).clone())).collect()
 });
 
-/// The input is all files one after the other.
+/// The input is the concatenation of all files.
 pub fn samples() -> Vec<Vec<u8>> {
     vec![SAMPLE.iter().flat_map(|(_, bytes)| bytes.clone()).collect()]
 }
 
-/// Cuts the input into files with the names and sizes of the sample, opens them, and reads all entries.
+/// Splits the input into files with the names and sizes of the sample, opens them, and reads all entries.
 pub fn open(mut bytes: &[u8]) {
     let disk = MemoryDisk::default();
     for (name, sample) in SAMPLE.iter() {

@@ -1,7 +1,7 @@
-//! One libFuzzer program for all parsers of foreign bytes. `tools/fuzz_parsers.py` builds and runs it.
+//! One libFuzzer program for all parsers of untrusted input. `tools/fuzz_parsers.py` builds and runs it.
 //!
-//! `SAMYAMA_FUZZ_TARGET` names the parser. The first inputs for it are written into the directory
-//! `SAMYAMA_FUZZ_CORPUS` before the fuzzer reads that.
+//! `SAMYAMA_FUZZ_TARGET` names the parser. Its seed inputs are written into the directory `SAMYAMA_FUZZ_CORPUS` before
+//! the fuzzer starts.
 #![no_main]
 
 mod log;
@@ -80,7 +80,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Reads the bytes as a request of a client, and as a record of another member, which is then written again.
+/// Decodes the bytes as a client request, and as a record from a peer, which is then re-encoded.
 fn packstream(bytes: &[u8]) {
     for (version, from_member) in [(Version::new(4, 4), false), (Version::new(5, 8), true)] {
         let (limits, mut interner) = (ProtocolLimits::default(), Interner::new());

@@ -1,7 +1,7 @@
-//! The inputs from which the fuzzer starts.
+//! The seed corpus.
 //!
 //! Each recursive parser also gets an input that nests deeper than it allows. A stack in `TARGETS` that is too small
-//! for the allowed depth therefore fails at once, and not only when the fuzzer happens to get that deep.
+//! for the allowed depth therefore fails immediately, and not only when the fuzzer happens to get that deep.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-{{/* The labels by which pods are selected. They can never change. */}}
+{{/* Pod selector labels, which are immutable. */}}
 {{- define "samyama.selector" -}}
 app.kubernetes.io/name: samyama
 app.kubernetes.io/instance: {{ .Release.Name }}

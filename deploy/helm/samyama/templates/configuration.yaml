@@ -33,7 +33,7 @@ data:
     peer = "0.0.0.0:7688"
     http = "0.0.0.0:7474"
     {{- if not $.Values.tlsSecret }}
-    # Nothing is encrypted. The NetworkPolicy of this chart says who can connect.
+    # Nothing is encrypted. The NetworkPolicy of this chart controls who can connect.
     insecure = true
     {{- end }}
 

@@ -9,8 +9,8 @@ spec:
   replicas: {{ int .Values.replicas }}
   ordinals:
     start: 1
-  # A node is ready only when a majority runs, so all pods are started at once. Updates still replace one after the
-  # other, and wait until each is ready.
+  # A node is ready only with a quorum, so all pods start in parallel. Updates still replace one pod at a time, and wait
+  # for readiness.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   selector:
@@ -19,14 +19,14 @@ spec:
     metadata:
       labels: {{- include "samyama.labels" . | nindent 8 }}
       annotations:
-        # Settings are read at the start, so pods are replaced when these change. Growing changes nothing for them, and
-        # newIds concern pods that are replaced anyway: the others must not stop while one is lost.
+        # Settings are read at startup, so changing them replaces the pods. Scaling up and newIds are excluded: healthy
+        # pods must not restart while one is lost.
         samyama/settings: {{ printf "%s%s%s" .Values.tlsClients .Values.tlsPeers .Values.settings | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # The pod first waits until it can be stopped. Then the node hands leadership over and lets open transactions end.
+      # The pod waits until it is safe to stop. Then the node transfers leadership and drains open transactions.
       terminationGracePeriodSeconds: {{ add 60 (int .Values.canStop.waitSeconds) }}
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
@@ -86,7 +86,7 @@ spec:
             - {name: bolt, containerPort: 7687}
             - {name: peer, containerPort: 7688}
             - {name: http, containerPort: 7474}
-          # Kubernetes stops the pod when this ends, whatever its answer is.
+          # Kubernetes stops the pod when this exits, regardless of the exit code.
           lifecycle:
             preStop:
               exec:
@@ -101,7 +101,7 @@ spec:
                     $(test -f /etc/samyama/tls/ca.crt && echo --ca /etc/samyama/tls/ca.crt)
                     {{- end }}
                     {{ if .Values.tlsSecret }}https://{{ end }}$POD_NAME.{{ include "samyama.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:7474
-          # Reading a large log takes long. Until it is read, only this probe counts: for up to an hour.
+          # Replaying a large log is slow. This probe allows up to an hour for it.
           startupProbe:
             httpGet: {path: /health/live, port: http, scheme: {{ $scheme }}}
             periodSeconds: 5
@@ -147,7 +147,7 @@ spec:
             secretName: {{ . }}
             defaultMode: 0440
         {{- end }}
-  # The disks stay when the cluster is uninstalled or shrinks. Delete them yourself.
+  # Volumes are retained on uninstall and scale-down. Delete them manually.
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain

@@ -1,4 +1,4 @@
-# Kubernetes may take away one node at a time, for example to empty a machine. So a majority always stays.
+# Allow one eviction at a time, for example during a drain, to preserve the quorum.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,5 +1,5 @@
-# For clients: leads to any node that can serve linearizable reads. Drivers with neo4j:// learn the other nodes there.
-# HTTP is about single nodes, so it is asked for at their own names.
+# The client service routes to any node that can serve linearizable reads. neo4j:// drivers discover the others from it.
+# HTTP endpoints are per node, so use the pods' own names for them.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,7 +10,7 @@ spec:
   ports:
     - {name: bolt, port: 7687, targetPort: bolt}
 ---
-# Gives each node a name of its own. Nodes have to find each other before they are ready.
+# Gives each node a stable name. Nodes must resolve each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -85,9 +85,9 @@ def run_demo(console: Console, size: int = 3) -> None:
                 f"{time.monotonic() - began:.1f} s to the first leader",
             )
         )
-        for step in (members, one_write, families, killed_leader, return_of_the_dead, partition):
+        for step in (members, one_write, families, killed_leader, restart_killed_node, partition):
             step(demo)
-        last_look(demo)
+        final_checks(demo)
     summary = Table("Shown", "Seen", title="Summary", title_justify="left")
     for fact in demo.facts:
         summary.add_row(*fact)
@@ -241,7 +241,7 @@ def compare(demo: Demo) -> tuple[int, int]:
     return missing, doubled
 
 
-def return_of_the_dead(demo: Demo) -> None:
+def restart_killed_node(demo: Demo) -> None:
     """Start the killed node again and wait until it has caught up."""
     demo.step("The killed node restarts")
     dead = next(node for node in demo.cluster if not node.alive)
@@ -315,7 +315,7 @@ def query_node(
     return int(rows[0][0]) if rows else 0
 
 
-def last_look(demo: Demo) -> None:
+def final_checks(demo: Demo) -> None:
     """Check that every acknowledged write is on every node, and stop the nodes."""
     demo.cluster.wait_converged()
     compare(demo)

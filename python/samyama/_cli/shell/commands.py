@@ -93,7 +93,7 @@ def _auto(shell: Shell, text: str) -> None:
 
 def _begin(shell: Shell, _: str) -> None:
     if shell.transaction is not None:
-        raise CommandError("a transaction is open already; :commit or :rollback ends it")
+        raise CommandError("a transaction is already open; :commit or :rollback ends it")
     if shell.as_of is not None:
         raise CommandError("time-travel queries need no transaction; use :at now first")
     shell.begin()

@@ -196,7 +196,7 @@ class Shell:
         except (CypherError, SamyamaError) as error:
             if isinstance(error, SamyamaError) and error.code != codes.SYNTAX_ERROR:
                 raise
-            self._note_end_of_transaction()
+            self._detect_transaction_end()
             raise CommandError(
                 "invalid expression; unless it is a secret, RETURN it to see the error"
             ) from None
@@ -315,13 +315,13 @@ class Shell:
             self.warn(str(error))
             raise StatementFailed(Exit.USAGE) from None
         except KeyboardInterrupt:
-            self._note_end_of_transaction()
+            self._detect_transaction_end()
             self.warn("cancelled")
             raise StatementFailed(Exit.FAILED) from None
         except SamyamaError as error:
             self.warn(error.message)
             self.say(error.code, "red")
-            self._note_end_of_transaction()
+            self._detect_transaction_end()
             if isinstance(error, OutcomeUnknown):
                 self.warn("The outcome is unknown: check the data before you retry.")
             elif error.retryable:
@@ -332,7 +332,7 @@ class Shell:
             self.warn(str(error))
             raise StatementFailed(Exit.USAGE) from None
 
-    def _note_end_of_transaction(self) -> None:
+    def _detect_transaction_end(self) -> None:
         if self.transaction is not None and self.transaction.closed():
             self.transaction = None
             self.warn("The transaction was rolled back.")

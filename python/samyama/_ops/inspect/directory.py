@@ -53,7 +53,7 @@ class Replay:
         """Apply the next entry, if the fence and the rules for parts let it take effect. Raises: Damage."""
         index = entry.id.index
         if self.index is not None and index != self.index + 1:
-            raise Damage(file, 0, f"entry {index} follows {self.index}: some are missing")
+            raise Damage(file, 0, f"missing entries between {self.index} and {index}")
         self.index = index
         self.parts.see(entry.id.leader)
         if entry.kind is not EntryKind.proposal or not entry.payload:
@@ -125,7 +125,7 @@ def group_of(directory: Path, database: str | None = None, log: Log | None = Non
     aliases = {alias["name"]: alias["database"] for alias in system.labelled("Alias").values()}
     groups = groups_in(system)
     if (group := groups.get(aliases.get(name, name))) is None:
-        raise ValueError(f"there is no database {name}; there are {', '.join(sorted(groups))}")
+        raise ValueError(f"unknown database {name}; expected one of {', '.join(sorted(groups))}")
     return group
 
 
@@ -148,13 +148,13 @@ def verify(directory: Path, progress: Progress | None = None) -> Verdict:
 
 
 def _as_damage(problem: Exception, file: Path) -> Damage:
-    return problem if isinstance(problem, Damage) else Damage(file, 0, "it is not there")
+    return problem if isinstance(problem, Damage) else Damage(file, 0, "it is missing")
 
 
 def _verify_log(verdict: Verdict, progress: Progress | None) -> None:
     directory = verdict.directory / "log"
     if not directory.is_dir():
-        verdict.damages.append(Damage(directory, 0, "it is not there"))
+        verdict.damages.append(Damage(directory, 0, "it is missing"))
         return
     owner = verdict.identity.owner if verdict.identity else None
     note = None if progress is None else lambda done, total: progress("log", done, total)
@@ -162,7 +162,7 @@ def _verify_log(verdict: Verdict, progress: Progress | None) -> None:
     if log.damage is not None:
         verdict.damages.append(log.damage)
     elif not (log.segments or (directory / "CURRENT").exists()) and _had_log(verdict.directory):
-        verdict.damages.append(Damage(directory, 0, "it is empty, and the node has had a log"))
+        verdict.damages.append(Damage(directory, 0, "it is empty, but the node had a log"))
     parts: defaultdict[int, Collector] = defaultdict(Collector)
     for segment in log.segments:
         for record in segment.records:
@@ -270,5 +270,5 @@ def replay(
             break
         result.apply(entry, directory / "log")
     if at is not None and result.index != at:
-        raise ValueError(f"the log ends with {result.index}, before {at}")
+        raise ValueError(f"the log ends at {result.index}, before {at}")
     return result

@@ -100,12 +100,12 @@ class Membership(msgspec.Struct, frozen=True):
 def read_proposal(payload: bytes, file: Path | str = "", offset: int = 0) -> Proposal:
     """Read and check a proposal, without its transactions, which :func:`read_body` reads. Raises: Damage."""
     if len(payload) < HEADER_BYTES + CRC_BYTES or payload[:4] != b"SMYE":
-        raise Damage(file, offset, "a proposal does not begin with SMYE")
+        raise Damage(file, offset, "bad magic number for a proposal")
     if payload[4] != VERSION:
-        what = f"a proposal of version {payload[4]}; this program reads {VERSION}"
+        what = f"unsupported proposal version {payload[4]} (expected {VERSION})"
         raise Damage(file, offset + 4, what)
     if crc32c(payload[:-CRC_BYTES]) != int.from_bytes(payload[-CRC_BYTES:], "little"):
-        raise Damage(file, offset, "a proposal's checksum does not fit")
+        raise Damage(file, offset, "proposal checksum mismatch")
     cursor = Cursor(payload[:-CRC_BYTES], file, offset)
     cursor.take(5)
     has_keys = bool(cursor.u8() & 1)
@@ -119,7 +119,7 @@ def read_proposal(payload: bytes, file: Path | str = "", offset: int = 0) -> Pro
         cursor.u32(),
     )
     if length != cursor.left or count == 0:
-        raise cursor.damage("a proposal's length or count does not fit")
+        raise cursor.damage("invalid proposal length or count")
     if part >= parts:
         raise cursor.damage(f"part {part} of an entry of {parts} parts")
     return Proposal(Header(epoch, first, count, has_keys, parts), part, cursor.take(length))
@@ -133,7 +133,7 @@ def read_body(
     transactions = tuple(_read_transaction(cursor, header.first + n) for n in range(header.count))
     cursor.expect_end("the last transaction")
     if not header.has_keys and any(each.keyed for each in transactions):
-        raise cursor.damage("a transaction has keys, and its entry says that none has")
+        raise cursor.damage("a transaction has keys, but its entry declares none")
     return transactions
 
 
@@ -155,7 +155,7 @@ def read_membership(payload: bytes, file: Path | str = "", offset: int = 0) -> M
     """Read the members of a cluster. Raises: Damage."""
     cursor = Cursor(payload, file, offset)
     if (version := cursor.u8()) != 2:
-        raise cursor.damage(f"a membership of version {version}; this program reads 2")
+        raise cursor.damage(f"unsupported membership version {version} (expected 2)")
     voters = tuple(tuple(cursor.u64() for _ in range(cursor.u32())) for _ in range(cursor.u32()))
     members = tuple(
         Member(cursor.u64(), cursor.u64(), cursor.text32(), cursor.text32(), cursor.text32())

@@ -80,17 +80,17 @@ class Graph:
                 self._delete_relationship(id)
             case AddLabel(id=id, label=label):
                 labels = self._node(id).labels
-                self._demand(label not in labels, f"node {id} has label {label} already")
+                self._require(label not in labels, f"node {id} has label {label} already")
                 labels.add(label)
                 self._add(hash_fact(Fact.label, (id, label)))
             case RemoveLabel(id=id, label=label):
                 labels = self._node(id).labels
-                self._demand(label in labels, f"node {id} has no label {label}")
+                self._require(label in labels, f"node {id} has no label {label}")
                 labels.remove(label)
                 self._add(-hash_fact(Fact.label, (id, label)))
             case CreateToken(kind=kind, id=id, name=name):
                 names = self.tokens[kind]
-                self._demand(
+                self._require(
                     id == len(names), f"token {id} of kind {kind} after {len(names)} others"
                 )
                 names.append(name)
@@ -98,7 +98,7 @@ class Graph:
             case CreateIndex(index=index):
                 self._add_index(index)
             case DropIndex(name=name):
-                self._demand(name in self.indexes, f"there is no index `{name}`")
+                self._require(name in self.indexes, f"there is no index `{name}`")
                 self._add(-self.indexes.pop(name).fact)
             case CreateConstraint(constraint=constraint, index=index):
                 self.constraints[constraint.name] = constraint
@@ -106,7 +106,7 @@ class Graph:
                 if index is not None:
                     self._add_index(index)
             case DropConstraint(name=name):
-                self._demand(name in self.constraints, f"there is no constraint `{name}`")
+                self._require(name in self.constraints, f"there is no constraint `{name}`")
                 constraint = self.constraints.pop(name)
                 self._add(-constraint.fact)
                 for index in [i for i in self.indexes.values() if i.owner == name]:
@@ -114,7 +114,7 @@ class Graph:
 
     def finish_transaction(self, number: int) -> None:
         expected = self.transaction_number + 1
-        self._demand(number == expected, f"found transaction {number}, expected {expected}")
+        self._require(number == expected, f"found transaction {number}, expected {expected}")
         self.transaction_number = number
 
     def labelled(self, label: str) -> dict[int, dict[str, Any]]:
@@ -126,7 +126,7 @@ class Graph:
             if any(labels[label_id] == label for label_id in node.labels)
         }
 
-    def _demand(self, holds: bool, otherwise: str) -> None:
+    def _require(self, holds: bool, otherwise: str) -> None:
         if not holds:
             raise Inconsistent(otherwise)
 
@@ -146,19 +146,19 @@ class Graph:
         return relationship
 
     def _add_index(self, index: Index) -> None:
-        self._demand(index.name not in self.indexes, f"index `{index.name}` already exists")
+        self._require(index.name not in self.indexes, f"index `{index.name}` already exists")
         self.indexes[index.name] = index
         self._add(index.fact)
 
     def _create_node(self, effect: CreateNode) -> None:
-        self._demand(effect.id not in self.nodes, f"node {effect.id} already exists")
+        self._require(effect.id not in self.nodes, f"node {effect.id} already exists")
         self.nodes[effect.id] = Node(set(effect.labels), dict(effect.properties))
         self.next_node = max(self.next_node, effect.id + 1)
         self._add(node_facts(effect.id, effect.labels, effect.properties))
 
     def _create_relationship(self, effect: CreateRelationship) -> None:
         id = effect.id
-        self._demand(id not in self.relationships, f"relationship {id} already exists")
+        self._require(id not in self.relationships, f"relationship {id} already exists")
         for node in (effect.start, effect.end):
             self._node(node)
         self.relationships[id] = Relationship(

@@ -47,7 +47,7 @@ def _checked(file: Path, magic: bytes, version: int) -> Iterator[Cursor]:
     if len(raw) < 12 or raw[:8] != magic:
         raise Damage(file, 0, f"it does not begin with {magic.decode()}")
     if crc32c(raw[:-4]) != int.from_bytes(raw[-4:], "little"):
-        raise Damage(file, len(raw) - 4, "the checksum is wrong")
+        raise Damage(file, len(raw) - 4, "checksum mismatch")
     cursor = Cursor(raw[8:-4], file, 8)
     if (found := cursor.u16()) != version:
         what = (
@@ -82,14 +82,14 @@ def read_replicas(directory: Path) -> dict[int, str]:
     file = directory / "REPLICAS"
     if not file.exists():
         if any(directory.glob("log/*")):
-            raise Damage(file, 0, "it is not there, and the node has a log")
+            raise Damage(file, 0, "it is missing, but the node has a log")
         return {}
     with _checked(file, b"SAMYREPL", 2) as cursor:
         cursor.u32()
         phases = {}
         for _ in range(cursor.u32()):
             group = cursor.u32()
-            phases[group] = cursor.variant(_PHASES, "phase of a replica")
+            phases[group] = cursor.variant(_PHASES, "replica phase")
             if phases[group] == "quarantined":
                 cursor.take(cursor.u32())
             if cursor.flag():

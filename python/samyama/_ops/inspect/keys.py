@@ -125,15 +125,15 @@ class KeyTable:
         """Record the keys of an applied transaction, and evict older keys beyond the limits."""
         kept = Kept(index, number, keyed.is_abandoned, keyed.answers)
         if keyed.client is not None:
-            self._note_client(
+            self._record_client(
                 keyed.client, KeptForClient(keyed.stamp_ms, kept), keyed.table_bytes_max
             )
         if keyed.forward is not None:
-            self._note_forward(
+            self._record_forward(
                 keyed.forward, kept, min(FORWARD_KEYS_BYTES_MAX, keyed.table_bytes_max // 2)
             )
 
-    def _note_client(self, key: str, kept: KeptForClient, bytes_max: int) -> None:
+    def _record_client(self, key: str, kept: KeptForClient, bytes_max: int) -> None:
         if key in self.clients:
             return
         self._add_client(key, kept)
@@ -148,7 +148,7 @@ class KeyTable:
         self.clients[key] = kept
         self.client_bytes += _client_bytes(key, kept)
 
-    def _note_forward(self, key: ForwardKey, kept: Kept, bytes_max: int) -> None:
+    def _record_forward(self, key: ForwardKey, kept: Kept, bytes_max: int) -> None:
         forwarding = self.forwarding.setdefault(key.node, Forwarding())
         if key.incarnation < forwarding.incarnation:
             return

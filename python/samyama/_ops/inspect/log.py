@@ -170,7 +170,7 @@ class _LogReader:
                 data = file.read_bytes()
                 self._read_segment(file, number, data)
                 if position == len(files) - 1:
-                    log.tear = self._judge_tail(log.segments[-1], data)
+                    log.tear = self._check_tail(log.segments[-1], data)
                 done += len(data)
                 if self.progress is not None:
                     self.progress(done, total)
@@ -240,7 +240,7 @@ class _LogReader:
         except ValueError as problem:
             raise Damage(segment.file, record.offset, str(problem)) from None
 
-    def _judge_tail(self, segment: Segment, data: bytes) -> Tear | None:
+    def _check_tail(self, segment: Segment, data: bytes) -> Tear | None:
         """Classify what follows the last good record: return None for zeros, or a torn tail. Raises: Damage."""
         at, expected = segment.end, self.sequence
         rest = data[at:].rstrip(b"\0")
@@ -263,7 +263,7 @@ class _LogReader:
                 return tear
             extent = HEAD_BYTES + 8
         else:
-            self._refuse_head(segment, head)
+            self._reject_head(segment, head)
             extent = head.extent
         end_is_missing = len(rest) < extent or len(data) - at < extent
         if end_is_missing or _has_empty_block(data, at, extent):
@@ -274,7 +274,7 @@ class _LogReader:
             f"record {expected} has the wrong checksum, and no block of it is missing: its bytes have changed",
         )
 
-    def _refuse_head(self, segment: Segment, head: Head) -> None:
+    def _reject_head(self, segment: Segment, head: Head) -> None:
         at, expected = segment.end, self.sequence
         if head.sequence != expected:
             raise Damage(segment.file, at, f"found record {head.sequence}, expected {expected}")
@@ -372,7 +372,7 @@ def _check_group(group: GroupLog) -> None:
         )
     last = group.entries[-1].id if group.entries else state.purged
     if last != state.last:
-        raise ValueError(f"the log ends with {state.last} and does not hold it")
+        raise ValueError(f"the last entry, {state.last}, is missing from the log")
     if state.committed is not None:
         _check_mark(group, state.committed)
 

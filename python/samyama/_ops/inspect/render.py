@@ -181,7 +181,7 @@ def log_lines(log: Log, selection: Selection, *, effects: bool) -> Iterator[str]
                 yield f"{_place(record, batch)} {record.kind.name:<10} {what}".rstrip()
             batch = record.batch_first
     if log.tear is not None:
-        yield f"{log.tear.offset:>8}  torn: {log.tear.bytes} bytes of a write that was not finished"
+        yield f"{log.tear.offset:>8}  torn: {log.tear.bytes} bytes of an incomplete write"
 
 
 def _of_group(record: Record) -> str:
@@ -255,7 +255,7 @@ def _summary(entry: Entry, payload: Payload | None) -> str:
     if not proposal.is_whole:
         words[0] = f"part {proposal.part + 1} of {header.parts} of {words[0]}"
     if transactions is Standing.misplaced:
-        words.append("without those before it")
+        words.append("earlier parts missing")
     if not isinstance(transactions, Standing):
         words.append(f"{sum(len(transaction.effects) for transaction in transactions)} effects")
         if count := sum(transaction.keyed is not None for transaction in transactions):
@@ -326,7 +326,7 @@ def snapshot_lines(snapshot: Snapshot, content: Content | None) -> Iterator[str]
     yield f"  last entry    {head.last or 'none'}"
     members = ", ".join(f"{m.id} at {m.peer}" for m in head.membership.members)
     yield f"  members       {members} (entry {head.membership_id or 'none'})"
-    yield f"  transactions  {header.transaction_number}, of {len(state.ranges)} epochs of a writer"
+    yield f"  transactions  {header.transaction_number}, in {len(state.ranges)} writer epochs"
     if state.parts is not None:
         entry_header, received = state.parts.header, len(state.parts.bodies)
         yield f"  parts         {received} of {entry_header.parts} of transaction {entry_header.first}"
@@ -346,7 +346,7 @@ def verdict_lines(verdict: Verdict) -> Iterator[str]:
         identity = verdict.identity
         yield f"node {identity.node} of cluster {identity.cluster_id}, incarnation {identity.incarnation:016x}"
     if verdict.peers:
-        yield f"has met nodes {', '.join(map(str, sorted(verdict.peers)))}"
+        yield f"known peers: {', '.join(map(str, sorted(verdict.peers)))}"
     if verdict.log is not None:
         yield from _log_summary(verdict.log, verdict.names)
     for file, content in verdict.snapshots.items():
@@ -355,7 +355,7 @@ def verdict_lines(verdict: Verdict) -> Iterator[str]:
             f"fingerprint {content.fingerprint:032x}"
         )
     for file in verdict.unfinished:
-        yield f"{file.relative_to(verdict.directory)}: begun and not finished; the next start removes it"
+        yield f"{file.relative_to(verdict.directory)}: incomplete; the next start removes it"
     for damage in verdict.damages:
         yield f"DAMAGED {damage}"
     if not verdict.damages:
@@ -383,5 +383,5 @@ def _log_summary(log: Log, names: dict[int, str]) -> Iterator[str]:
     if log.tear is not None:
         yield (
             f"  torn: {log.tear.bytes} bytes at {log.tear.file}, offset {log.tear.offset}: a write that was not "
-            "finished and never acknowledged; the next start cuts it off"
+            "finished and never acknowledged; the next start truncates it"
         )

@@ -185,10 +185,10 @@ class GraphFile:
     def _read_graph_header(self) -> GraphHeader:
         offset, start = self._take(10, "the graph's magic")
         if start[:8] != b"SAMYGRPH":
-            raise Damage(self.file, offset, "the graph does not begin with its magic")
+            raise Damage(self.file, offset, "bad magic number for a graph")
         if (version := int.from_bytes(start[8:], "little")) != 3:
             raise Damage(
-                self.file, offset + 8, f"a graph of version {version}; this program reads 3"
+                self.file, offset + 8, f"unsupported graph version {version} (expected 3)"
             )
         section = self._read_section()
         if section.kind != HEADER:
@@ -198,13 +198,13 @@ class GraphFile:
         return GraphHeader(fingerprint, *struct.unpack("<4QI2Q", cursor.take(52)))
 
     def _read_section(self) -> _Section:
-        cursor = self._cursor(9, "a section's head")
+        cursor = self._cursor(9, "a section header")
         kind, length, crc = cursor.u8(), cursor.u32(), cursor.u32()
         if length > SECTION_BYTES_MAX:
             raise Damage(self.file, cursor.offset - 9, f"a section of {length} bytes")
         offset, data = self._take(length, "a section")
         if crc32c(data, crc32c(bytes([kind]))) != crc:
-            raise Damage(self.file, offset, f"a section of kind {kind} has the wrong checksum")
+            raise Damage(self.file, offset, f"checksum mismatch in a section of kind {kind}")
         return _Section(kind, offset, data)
 
     def items(self, progress: Progress | None = None) -> Iterator[Effect]:
@@ -233,7 +233,7 @@ class GraphFile:
                         else:
                             raise cursor.damage("neither an index nor a constraint")
                     case _:
-                        raise cursor.damage(f"a section of the unknown kind {section.kind}")
+                        raise cursor.damage(f"unknown section kind {section.kind}")
             if progress is not None:
                 progress(self._stream.tell(), self.bytes)
 
@@ -285,14 +285,14 @@ class GraphFile:
             raise Damage(
                 self.file,
                 offset,
-                f"{nodes} nodes and {relationships} relationships, and the header says "
+                f"{nodes} nodes and {relationships} relationships, but the header says "
                 f"{header.nodes} and {header.relationships}",
             )
         if fingerprint != header.fingerprint:
             raise Damage(
                 self.file,
                 offset,
-                f"the content has fingerprint {fingerprint:032x}, and the header says "
+                f"the content has fingerprint {fingerprint:032x}, but the header says "
                 f"{header.fingerprint:032x}",
             )
 
@@ -312,7 +312,7 @@ class Snapshot(GraphFile):
             raise Damage(self.file, start.offset - 8, f"{length} bytes are declared for {what}")
         offset, content = self._take(length, what)
         if crc32c(content) != crc:
-            raise Damage(self.file, offset, f"the checksum of {what} is wrong")
+            raise Damage(self.file, offset, f"checksum mismatch in {what}")
         return Cursor(content, self.file, offset)
 
     def _read_head(self) -> SnapshotHead:
@@ -339,9 +339,9 @@ class Snapshot(GraphFile):
     def _read_state(self) -> SnapshotState:
         offset, fixed = self._take(5, "the state before the graph")
         if fixed[:4] != b"SMYC":
-            raise Damage(self.file, offset, "the state does not begin with SMYC")
+            raise Damage(self.file, offset, "bad magic number for the state")
         if fixed[4] != STATE_VERSION:
-            what = f"state of version {fixed[4]}; this program reads {STATE_VERSION}"
+            what = f"unsupported state version {fixed[4]} (expected {STATE_VERSION})"
             raise Damage(self.file, offset + 4, what)
         cursor = self._read_block("the state before the graph", HEAD_BYTES_MAX)
         applied = cursor.u64() if cursor.flag() else None

@@ -139,14 +139,12 @@ def salvage(
         is_member = knows_others or not identity.initial_member or (source / "PEERS").exists()
         if is_member and not standalone:
             raise Rejected(
-                f"{source} belongs to a member of a cluster. It has forgotten entries and votes, so it can never be"
-                " a member again. If other members have the data, use `samyama cluster replace`. If not,"
-                " --standalone makes a new cluster of one node from this directory, from which you can take backups"
+                f"{source} belongs to a cluster member. It has lost entries and votes, so it cannot rejoin. If " "other members have the data, use `samyama cluster replace`. Otherwise, --standalone turns this " "directory into a new single-node cluster, which you can back up"
             )
         if not damages and not is_member:
-            raise Rejected(f"{source}: nothing is damaged that a node needs; start the node on it")
+            raise Rejected(f"{source}: no required file is damaged; start the node on it")
         if all(recovered.last is None for recovered in kept.values()):
-            raise Rejected(f"{source}: nothing is left of any database; restore a backup")
+            raise Rejected(f"{source}: no database is recoverable; restore a backup")
         databases, last_group = _repair(kept, source, identity.node, is_member)
         if is_member:
             identity = Identity(secrets.token_bytes(16), identity.node, identity.incarnation, True)
@@ -160,7 +158,7 @@ def _check(source: Path, target: Path) -> None:
     if not (source / "log").is_dir() or not segment_files(source / "log"):
         raise Rejected(f"{source}: this is not a data directory with a log in segment files")
     if target.exists() or target.resolve().is_relative_to(source.resolve()):
-        raise Rejected(f"{target}: give a directory that does not exist, outside of {source}")
+        raise Rejected(f"{target}: specify a new directory outside {source}")
 
 
 @contextmanager
@@ -173,7 +171,7 @@ def _not_in_use(source: Path) -> Iterator[None]:
         try:
             fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise Rejected(f"{source}: a process uses this directory; stop it first") from None
+            raise Rejected(f"{source}: directory is in use by another process; stop it first") from None
         yield
 
 

@@ -49,7 +49,7 @@ class GroupRecords:
             entry, expected = self.following.get(entry.id), expected + 1
         return entries
 
-    def note_state(self, state: Checkpoint) -> None:
+    def record_state(self, state: Checkpoint) -> None:
         self._end_with(state.last)
         self.committed = state.committed
         self.term = max(self.term, state.vote.leader.term if state.vote else 0)
@@ -82,7 +82,7 @@ class GroupRecords:
             case Kind.commit, LogId() as id:
                 self.committed = id
             case Kind.state, State(checkpoint=state, is_repeated=is_repeated):
-                self.note_state(state)
+                self.record_state(state)
                 self.last = state.purged if is_repeated else state.last
 
     @property
@@ -129,7 +129,7 @@ class _Scan:
         self.due, is_sealed = number, False
         # The records can be read without the header.
         with suppress(Damage):
-            self.groups[SYSTEM].note_state(read_header(file, number, data, self.owner).began_with)
+            self.groups[SYSTEM].record_state(read_header(file, number, data, self.owner).began_with)
             end = HEADER_BYTES
         for record in _records(data, crc32c(self.owner + number.to_bytes(8, "little")), number):
             if record.sequence < self.due:

@@ -157,13 +157,13 @@ class Archiver:
         except (OSError, SamyamaError) as error:
             if isinstance(error, AuthError) and error.code != codes.AUTHENTICATION_RATE_LIMIT:
                 self._login_error = error
-            self._note_problem(what, str(error) or type(error).__name__)
+            self._record_problem(what, str(error) or type(error).__name__)
             return None
         if self.problems.pop(what, None) is not None:
             log.info("%s: recovered", what)
         return result
 
-    def _note_problem(self, what: str, reason: str) -> None:
+    def _record_problem(self, what: str, reason: str) -> None:
         if what not in self.problems or time.monotonic() > self.problems[what][1] + REPEAT_EVERY_S:
             self.problems[what] = (reason, time.monotonic())
             log.warning("%s: %s", what, reason)
@@ -210,7 +210,7 @@ class Archiver:
         self._system_last = max([self._system_last, *(source.last for source in sources[SYSTEM])])
         self._refresh()
         if not valid:
-            self._note_problem("the cluster", "no member is reachable")
+            self._record_problem("the cluster", "no member is reachable")
             return
         self.problems.pop("the cluster", None)
         now_us = min(report.now_us for report in valid)
@@ -277,7 +277,7 @@ class Archiver:
             follower = self._follower(database)
             if stopped_us is None:
                 wanted += [database] * follower.needs_snapshot(self._policy, now_us)
-            elif known_us is not None and not follower.note_stopped(stopped_us, known_us):
+            elif known_us is not None and not follower.mark_stopped(stopped_us, known_us):
                 wanted.append(database)
         if self._snapshot is not None:
             return

@@ -86,7 +86,7 @@ class Follower:
         if end == sources[0].last and self._end[1] not in (None, sources[0].check):
             raise _mismatch(end)
         self.has_diverged = False
-        self._note_complete(leader)
+        self._mark_complete(leader)
 
     def committed_end(self) -> tuple[int, int] | None:
         """Return the last archived transaction that is certainly committed, with its check."""
@@ -162,14 +162,14 @@ class Follower:
             snapshot for snapshot in self.timeline.snapshots if snapshot != file
         ]
 
-    def _note_complete(self, leader: Source) -> None:
+    def _mark_complete(self, leader: Source) -> None:
         """Record how far the database can be restored."""
         if (last := self.timeline.restorable()) is not None:
             before = self.progress or Progress(0, 0)
             complete_us = (leader.complete_us or 0) if leader.last <= last else 0
             self.progress = Progress(last, max(complete_us, before.complete_us))
 
-    def note_stopped(self, stopped_us: int, now_us: int) -> bool:
+    def mark_stopped(self, stopped_us: int, now_us: int) -> bool:
         """Return whether the archive has the last state of a database that was stopped at ``stopped_us``."""
         is_archived = any(
             snapshot.is_stopped and snapshot.time_us == stopped_us

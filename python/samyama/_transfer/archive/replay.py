@@ -232,15 +232,15 @@ class Replay:
             try:
                 self._store.download(name, Path(directory, "graph"))
             except FileNotFoundError:
-                self._note_damage(name, "it is missing")
+                self._record_damage(name, "it is missing")
                 return None
             try:
                 graph = load_graph(Path(directory, "graph"))
             except OSError as error:
-                self._note_damage(name, str(error))
+                self._record_damage(name, str(error))
                 return None
         if graph.transaction_number != snapshot.number:
-            self._note_damage(name, f"it is the graph of transaction {graph.transaction_number}")
+            self._record_damage(name, f"it is the graph of transaction {graph.transaction_number}")
             return None
         return State(graph, snapshot.time_us)
 
@@ -268,7 +268,7 @@ class Replay:
                         possible[-1][1],
                     )
                 except OSError as error:
-                    self._note_damage(file.name(self._database), str(error))
+                    self._record_damage(file.name(self._database), str(error))
                     continue
             if len(possible) < len(later):
                 return len(possible) == len(wanted)
@@ -294,12 +294,12 @@ class Replay:
         try:
             run = HistoryRun(content)
         except OSError as error:
-            self._note_damage(name, str(error))
+            self._record_damage(name, str(error))
             return None
         if (run.base[0] + 1, run.last[0]) != (file.first, file.last):
-            self._note_damage(name, f"it has the transactions {run.base[0] + 1} to {run.last[0]}")
+            self._record_damage(name, f"it has the transactions {run.base[0] + 1} to {run.last[0]}")
             return None
         return run
 
-    def _note_damage(self, name: str, reason: str) -> None:
+    def _record_damage(self, name: str, reason: str) -> None:
         self.damaged[name] = f"{self._store}/{name}: {reason}"

@@ -75,7 +75,7 @@ class Endpoint:
             for statement in statements:
                 transaction.run(statement).consume()
 
-    def try_out(self, statement: str) -> None:
+    def dry_run(self, statement: str) -> None:
         """Run a statement, and roll it back."""
         with self._session("WRITE") as session, closing(session.begin_transaction()) as transaction:
             transaction.run(statement).consume()

@@ -130,7 +130,7 @@ def _failure(text: str, trial: Endpoint) -> str | None:
         statement = parse(text)
         if isinstance(statement.body, ast.CreateSchema) and statement.database is None:
             # The options of an index are only checked when it is created.
-            trial.try_out(text)
+            trial.dry_run(text)
         return next(_failures_in_strings(statement, trial), None)
     except CypherError as error:
         return error.summary

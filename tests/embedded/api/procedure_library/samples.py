@@ -7,7 +7,7 @@ from typing import Any
 
 from samyama._engine.procedures import Context, Row, procedure
 
-#: What the tests want to happen inside a call, by name.
+#: Callbacks that tests run inside a call, by name.
 HOOKS: dict[str, Callable[[], object]] = {}
 
 
@@ -17,7 +17,7 @@ class Item(Row):
 
 @procedure("sample.count")
 def count(_: Context, first_value: int = 1) -> Iterator[Item]:
-    """Counts for ever."""
+    """Counts forever."""
     try:
         yield from map(Item, itertools.count(first_value))
     finally:

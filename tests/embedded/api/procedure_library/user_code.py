@@ -135,7 +135,7 @@ def bad_cleanup(context: ProcedureContext) -> Iterator[Value]:
     try:
         yield from count(context)
     finally:
-        # A dying process closes its sockets a moment before it has ended. This makes the moment long.
+        # A dying process closes its sockets just before it exits. This widens that window.
         for descriptor in map(int, os.listdir("/proc/self/fd")):
             with suppress(OSError):
                 if descriptor > int(sys.argv[1]) and stat.S_ISSOCK(os.fstat(descriptor).st_mode):

@@ -1,1 +1,1 @@
-"""Metamorphic relations, one a file: what a query gives says what another query must give."""
+"""Metamorphic relations, one per file: the result of one query determines the result of another."""

@@ -1,5 +1,4 @@
-"""Graphs side by side: a connected pattern matches within one of them, so counts over both are the sums of the counts.
-(GSlicer.)"""
+"""Counts of a connected pattern over a disjoint union of graphs are the sums of the counts. (GSlicer.)"""
 
 from __future__ import annotations
 
@@ -27,10 +26,10 @@ class Components:
     name, weight = "components", 3
 
     def make(self, choices: Choices) -> Query:
-        """One path, and a predicate that does not look elsewhere."""
+        """Generate one path with a local predicate."""
         queries = Queries(choices)
         scope = Scope()
-        # No subqueries, neither inside of the path nor behind it: they look at the whole graph.
+        # No subqueries, because they can read the whole graph.
         queries.expressions.queries = None
         path = queries.patterns.path(scope, set(), hops=choices.between(0, 3))
         where = (

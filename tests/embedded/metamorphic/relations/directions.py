@@ -1,4 +1,4 @@
-"""``(a)-[r]-(b)`` matches what ``(a)-[r]->(b)`` and ``(a)<-[r]-(b)`` match, but a loop, which both do, once."""
+"""``(a)-[r]-(b)`` is the union of ``(a)-[r]->(b)`` and ``(a)<-[r]-(b)``, with self-loops counted once."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class Directions:
     name, weight = "directions", 6
 
     def make(self, choices: Choices) -> Query:
-        """One with an undirected relationship in it, if one comes soon."""
+        """Try to generate a query with an undirected relationship."""
         return linear_query_with((")--(", "]-("), choices)
 
     def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
@@ -62,6 +62,6 @@ class Directions:
         parts = []
         for one in (along, against):
             changed = replace_node(tree, step, one)
-            assert isinstance(changed, ast.Query), "a query stays a query"
+            assert isinstance(changed, ast.Query), "the rewrite returns a query"
             parts.append(written(changed, "\n"))
         return sums_up(bench, query, parts)

@@ -1,7 +1,6 @@
-"""DISTINCT is grouping without aggregates, and UNION with nothing new.
+"""DISTINCT is equivalent to grouping without aggregates, and to a UNION of a query with itself.
 
-``RETURN DISTINCT x`` = ``WITH x, count(*) AS c RETURN x`` = ``RETURN x UNION RETURN x``; made distinct twice is made
-distinct once.
+``RETURN DISTINCT x`` = ``WITH x, count(*) AS c RETURN x`` = ``RETURN x UNION RETURN x``; DISTINCT is idempotent.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Expressions that say the same in other words, nulls included.
+"""Equivalent expressions give equal results, including for null.
 
 ``x`` is ``CASE WHEN true THEN x END``; ``p`` is ``NOT NOT p``; De Morgan's laws hold in three-valued logic;
 ``x IN [a, b]`` is ``x = a OR x = b``; ``a < b < c`` is ``a < b AND b < c``; ``a <= b`` is ``b >= a``; ``p XOR q`` is
@@ -77,12 +77,12 @@ class Expressions:
         place = choices.pick(places)
         other = choices.pick(_in_other_words(place))
         changed = replace_node(tree, place, other)
-        assert isinstance(changed, ast.Query), "a query stays a query"
+        assert isinstance(changed, ast.Query), "the rewrite returns a query"
         return same(bench, query, [written(changed, "\n")])
 
 
 def _replaceable(node: ast.Node) -> list[ast.Expr]:
-    """Expressions that may be any expression: not keys of a group, not what a form of syntax needs."""
+    """Expressions that can be rewritten: not grouping keys, and not required by the syntax."""
     found: list[ast.Expr] = []
     for child in children(node):
         match node:
@@ -98,7 +98,7 @@ def _replaceable(node: ast.Node) -> list[ast.Expr]:
         if isinstance(child, ast.Match) or not isinstance(child, ast.Expr):
             found += _replaceable(child)
         elif isinstance(node, ast.Item) and aggregates_in(child):
-            # What stands beside an aggregate is recognised by its words.
+            # Expressions next to an aggregate are matched textually.
             found += [part for call in aggregates_in(child) for part in _replaceable(call)]
         else:
             found += _with_inner(child)

@@ -1,4 +1,4 @@
-"""An index is a way to find, never a change of what is found: with indexes on everything a query answers the same."""
+"""Indexes never change the result of a query."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ _FORMS = (
 
 
 def _binds(clause: ast.Clause) -> bool:
-    """Is there a variable in scope behind it, for certain?"""
+    """Return whether a variable is certain to be in scope after it."""
     match clause:
         case ast.Unwind() | ast.Projection():
             return True

@@ -1,4 +1,4 @@
-"""``-[*1..3]-`` walks what ``-[*1]-``, ``-[*2]-`` and ``-[*3]-`` walk, each trail once."""
+"""``-[*1..3]-`` is the disjoint union of ``-[*1]-``, ``-[*2]-`` and ``-[*3]-``."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Lengths:
     name, weight = "lengths", 6
 
     def make(self, choices: Choices) -> Query:
-        """One with a length in it, if one comes soon."""
+        """Try to generate a query with a variable-length pattern."""
         return linear_query_with(("*", "){"), choices)
 
     def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
@@ -55,6 +55,6 @@ class Lengths:
             else:
                 exact = dataclasses.replace(step, length=(length, length))
             changed = replace_node(tree, step, exact)
-            assert isinstance(changed, ast.Query), "a query stays a query"
+            assert isinstance(changed, ast.Query), "the rewrite returns a query"
             parts.append(written(changed, "\n"))
         return sums_up(bench, query, parts)

@@ -1,6 +1,6 @@
-"""Every node gives the same: the leader, a follower that has seen the bookmark, and the engine in this process.
+"""The leader, a follower that has reached the bookmark, and the embedded engine return the same result.
 
-Each is asked twice: once the plan has just been made, once it comes from the cache.
+Each query runs twice: with a fresh plan, and with a cached one.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ __all__ = ["Nodes"]
 
 
 class Nodes:
-    """Starts three processes, so it is taken only where that was asked for."""
+    """Starts three processes, so it runs only on request."""
 
     name, weight = "nodes", 0
 

@@ -1,4 +1,4 @@
-"""OPTIONAL MATCH gives the rows of MATCH, and of the rows that match nothing each once, with nulls."""
+"""OPTIONAL MATCH returns the rows of MATCH, plus one null-padded row for each unmatched input row."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class Optional:
         if place == 0:
             raise NoVerdict
         clause = clauses[place]
-        assert isinstance(clause, ast.Match), "it was looked for"
+        assert isinstance(clause, ast.Match), "checked above"
         before = [c for c in clauses[:place] if isinstance(c, ast.Match | ast.Unwind)]
         known = {
             name

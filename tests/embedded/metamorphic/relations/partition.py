@@ -1,4 +1,4 @@
-"""Ternary partition: every row has a predicate true, false or unknown, and exactly one of them.
+"""Ternary logic partitioning: for each row, a predicate is exactly one of true, false and null.
 
 So the rows of ``WHERE p``, ``WHERE NOT p`` and ``WHERE p IS NULL`` are the rows without WHERE; also as counts, sums and
 DISTINCT values. (Slutz's idea for SQL; Kamm and others, GDBMeter, ISSTA 2023, for graphs.)
@@ -44,7 +44,7 @@ class Partition:
         require_linear(clauses[-1:])
         chosen = filters[-1]
         predicate = chosen.where
-        assert predicate is not None, "it was looked for"
+        assert predicate is not None, "checked above"
 
         def having(where: ast.Expr | None) -> str:
             chosen.where = where
@@ -61,6 +61,6 @@ class Partition:
         base = Query([whole], query.columns)
         fault = sums_up(bench, base, parts)
         if fault is not None:
-            # What is to be kept is the query with the predicate.
+            # Report the query with the predicate.
             fault.asked[0], fault.asked[1] = fault.asked[1], fault.asked[0]
         return fault

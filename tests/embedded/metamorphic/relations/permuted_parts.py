@@ -1,6 +1,6 @@
-"""The comma parts of one MATCH may stand in any order: together they are one pattern.
+"""The order of the comma-separated parts of a MATCH does not matter.
 
-Predicates move along: ``AND`` is commutative in three-valued logic, so the sides of the WHERE are swapped too.
+``AND`` is commutative in three-valued logic, so the sides of the WHERE are swapped too.
 """
 
 from __future__ import annotations

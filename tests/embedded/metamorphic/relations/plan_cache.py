@@ -1,7 +1,7 @@
-"""Where a plan comes from does not matter.
+"""The plan cache never changes a result.
 
-A literal and a parameter with its value, a plan just made and one from either level of the cache, the same text with
-other blanks and, in between, with other literals, give the same.
+Compares literals with parameters, fresh plans with both cache levels, and whitespace variants. A query with
+different literals runs in between.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ __all__ = ["PlanCache"]
 
 
 def _literals(node: ast.Node) -> list[ast.Literal]:
-    """Literals that a parameter may stand for; the name of a type is none."""
+    """Literals that can become parameters, which excludes type names."""
     found: list[ast.Literal] = []
     for child in children(node):
         if isinstance(node, ast.Call) and node.name == "is ::" and child is node.arguments[1]:
@@ -52,7 +52,7 @@ class PlanCache:
         if literals:
             text, parameters = self._with_parameters(tree, choices, literals)
             asked.append((f"{text}\n// {parameters}", bench.engine.ask(text, parameters)))
-            # Between: the same shape with other literals.
+            # In between, run the same shape with other literals.
             bench.engine.ask(self._with_others(tree, literals))
             asked.append((query.text, bench.engine.ask(query.text)))
         first = asked[0][1]
@@ -72,14 +72,14 @@ class PlanCache:
         self, tree: ast.Query, choices: Choices, literals: list[ast.Literal]
     ) -> tuple[str, dict[str, Any]]:
         parameters: dict[str, Any] = {}
-        # In an item beside an aggregate a parameter is as good as a literal, but ORDER BY knows it by its words.
+        # A parameter is valid next to an aggregate, but ORDER BY matches such items textually.
         chosen = choices.subset(literals, 3) or literals[:1]
         changed: ast.Node = tree
         for number, literal in enumerate(chosen):
             name = f"p{number}"
             parameters[name] = literal.value
             changed = replace_node(changed, literal, ast.Parameter(0, 0, name))
-        assert isinstance(changed, ast.Query), "a query stays a query"
+        assert isinstance(changed, ast.Query), "the rewrite returns a query"
         return written(changed, "\n"), parameters
 
     def _with_others(self, tree: ast.Query, literals: list[ast.Literal]) -> str:
@@ -88,5 +88,5 @@ class PlanCache:
             value = literal.value
             other = value + "z" if isinstance(value, str) else (value or 0) + 1
             changed = replace_node(changed, literal, ast.Literal(0, 0, other))
-        assert isinstance(changed, ast.Query), "a query stays a query"
+        assert isinstance(changed, ast.Query), "the rewrite returns a query"
         return written(changed, "\n")

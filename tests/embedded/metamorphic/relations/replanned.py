@@ -1,4 +1,4 @@
-"""A plan is a way to the answer, not a part of it: a query answers the same without rules, and with counts that lie."""
+"""Disabling rules or distorting statistics never changes a result."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from samyama._cypher.planner.rules import RULES
 __all__ = ["Replanned", "shaped"]
 
 
-#: Shapes that rules are made for and that chance seldom makes. Ordered by keys of one kind, so that equals look equal.
+#: Shapes that trigger rules but are rarely generated. Sort keys have one type, so that ties are identical.
 SHAPES = (
     ("MATCH (a:$L)$B[:$T*$N..3]$E(b)", "DISTINCT a.$K AS x, b.$P AS y"),
     ("MATCH p = (a:$L)$B[:$T*1..3]$E(b)$B[:$U]$E(c)", "DISTINCT b.$K AS x, c.$P AS y"),
@@ -164,7 +164,7 @@ class Replanned:
     name, weight = "replanned", 16
 
     def make(self, choices: Choices) -> Query:
-        """Writes show whether rows waited for each other; some reads ask for what an index has."""
+        """Generate writes to exercise Eager, and some reads that can use an index."""
         if choices.chance(40):
             return shaped(choices)
         if choices.chance(35):
@@ -172,7 +172,7 @@ class Replanned:
         return Indexed().make(choices) if choices.chance(20) else generate_query(choices)
 
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
-        # A third with all rules and lies alone, a third with none, the rest with some.
+        # A third of the cases keep all rules, a third none, and the rest a subset.
         kept = choices.below(3)
         without = frozenset(
             rule for rule in RULES if kept == 1 or (kept == 2 and choices.chance(50))

@@ -1,7 +1,7 @@
-"""What a user may not see does not exist for that user.
+"""Hidden data must be indistinguishable from absent data.
 
-The check draws privileges, asks a query as a user who has them, and asks the same query without restrictions on a
-second graph from which everything hidden was removed. The answers must be equal.
+The check draws privileges, runs a query as a user who has them, and runs the same query without restrictions on a
+second graph from which everything hidden was removed. The results must be equal.
 """
 
 from __future__ import annotations
@@ -112,7 +112,7 @@ def _rule(choices: Choices, *, denies: bool) -> Rule:
 
 
 def draw_rules(choices: Choices) -> Rules:
-    """Most users see much and miss something, because a user who sees nothing shows nothing."""
+    """Generate privileges that usually hide only a little, because empty results test nothing."""
     rules = []
     for entity in ("NODES", "RELATIONSHIPS"):
         if choices.chance(70):
@@ -142,7 +142,7 @@ def same_as_without_hidden(
     ask: Callable[..., Answer],
     indexes: Sequence[str] = (),
 ) -> Fault | None:
-    """Compare the answer for a restricted user with that of a graph without what is hidden from the user.
+    """Compare a restricted user's result with the result on the visible subgraph.
 
     ``set_role`` and ``ask`` belong to the database with the whole graph. ``indexes`` are made in the other one.
     """

@@ -1,7 +1,7 @@
 """Procedures, full-text search and vector search show a user nothing that is hidden from that user.
 
-They are compared as in :mod:`~tests.embedded.metamorphic.relations.restricted`. The scores of full-text search must be
-equal as well: they depend on all texts, so hidden texts would be noticed in them.
+They are compared as in :mod:`~tests.embedded.metamorphic.relations.restricted`. The scores of full-text search must
+be equal as well: they depend on all documents, so they could leak hidden ones.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ SEARCHES = (
     "OPTIONS {indexConfig: {`vector.dimensions`: 2, `vector.similarity_function`: 'euclidean'}}",
 )
 _WORDS = ("a", "b", "ab", "a OR b", "a AND NOT ab", "a*", "s:a", "m:b", "10 OR 1.5", "ab~1")
-#: More than any graph has. With fewer, the choice between equally near vectors would be open.
+#: More than any graph has. With fewer, the choice between equally near vectors would be unspecified.
 _ALL = 100
 
 #: Calls with the columns to compare. ``nodes`` and ``relationships`` of a schema exist only in the result.
@@ -54,7 +54,7 @@ _CALLS: tuple[tuple[str, str], ...] = (
 )
 
 
-#: Columns with lists whose order is open.
+#: Columns with lists whose order is unspecified.
 _BAGS = ("other", "otherLabels")
 
 

@@ -12,7 +12,7 @@ __all__ = ["RestrictedNodes"]
 
 
 class RestrictedNodes:
-    """Starts three processes, so it is taken only where that was asked for."""
+    """Starts three processes, so it runs only on request."""
 
     name, weight = "restricted_nodes", 0
 

@@ -1,7 +1,6 @@
-"""A path read from its other end matches the same: ``(a)-[r]->(b)`` is ``(b)<-[r]-(a)``.
+"""Reversing a path pattern does not change its matches: ``(a)-[r]->(b)`` is ``(b)<-[r]-(a)``.
 
-Only for paths whose variables do not know the direction of the walk: a named path and a list of relationships do.
-(GraphGenie, ICSE 2024.)
+Named paths and relationship lists are excluded, because they expose the direction. (GraphGenie, ICSE 2024.)
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ _TURNED = {"out": "in", "in": "out"}
 
 
 def turned(path: ast.PathPattern) -> ast.PathPattern | None:
-    """The path from its other end; None if that can be told."""
+    """Return the reversed path, or None if the reversal is observable."""
     if path.variable or path.shortest or path.selector or path.where or not path.relationships:
         return None
     steps = []

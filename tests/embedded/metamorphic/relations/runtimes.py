@@ -24,11 +24,11 @@ class Runtimes:
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
         engine = bench.indexed if choices.chance(30) else bench.engine
         names = (choices.pick(("pipelined", "parallel")), "slotted")
-        # Both texts must be new. A plan that was cached for an earlier graph may return the rows in another order.
+        # Both queries must be new. A plan that was cached for an earlier graph may return the rows in another order.
         texts = [f"CYPHER runtime={name} {query.text} /* {next(_NUMBERS)} */" for name in names]
         columns, rows = answers = [engine.ask(text) for text in texts]
         if rows.error:
-            # The column runtime may leave out what cannot change the rows, and so miss an error.
+            # The column runtime may skip work that cannot change the rows, and so miss an error.
             raise NoVerdict
         if columns.error is None and columns.rows == rows.rows:
             return None

@@ -1,4 +1,4 @@
-"""A graph does not know in which order it was made: built in another order, with other ids, it answers the same."""
+"""Results do not depend on creation order or ids."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class ShuffledGraph:
             ],
         )
         other = bench.other(moved)
-        # Entities are known by their number in the first graph.
+        # Entities are identified by their number in the first graph.
         back = {"node": nodes, "relationship": relationships}
         other.numbers = {
             kind: {id: back[kind][at] for id, at in numbers.items()}

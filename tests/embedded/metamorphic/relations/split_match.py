@@ -1,5 +1,4 @@
-"""Two MATCH clauses give all that one with both parts gives, and perhaps more: within one MATCH no relationship is used
-twice, in two it may be. What is more uses one twice, so naming all relationships and comparing them gives equality."""
+"""Splitting a MATCH in two only adds rows that use a relationship twice; filtering them out restores equality."""
 
 from __future__ import annotations
 
@@ -33,7 +32,7 @@ class SplitMatch:
         if at is None:
             raise NoVerdict
         clause = clauses[at]
-        assert isinstance(clause, ast.Match), "it was looked for"
+        assert isinstance(clause, ast.Match), "checked above"
         first = dataclasses.replace(clause, paths=clause.paths[:1], where=None)
         rest = dataclasses.replace(clause, paths=clause.paths[1:])
         tree.parts[0].clauses = [*clauses[:at], first, rest, *clauses[at + 1 :]]
@@ -41,7 +40,7 @@ class SplitMatch:
         answers = ask_all(bench, texts)
         asked = list(zip(texts, answers, strict=True))
         if any(answer.error for answer in answers):
-            # A part may have asked for a variable of a later part.
+            # A part may refer to a variable of a later part.
             raise NoVerdict
         bags = any(kind.startswith("bag of") for kind in query.columns.values())
         if bags:

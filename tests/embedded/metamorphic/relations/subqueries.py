@@ -31,7 +31,7 @@ def _alone(*clauses: ast.Clause) -> ast.Query:
 
 
 def _count_by_collect(node: ast.Node) -> ast.Node | None:
-    """Only where the subquery has no RETURN of its own to be kept."""
+    """Applies only to subqueries without a RETURN."""
     if not (isinstance(node, ast.Subquery) and node.kind == "count"):
         return None
     clauses = node.query.parts[0].clauses
@@ -46,7 +46,7 @@ class Subqueries:
     name, weight = "subqueries", 6
 
     def make(self, choices: Choices) -> Query:
-        """A subquery stands in the WHERE for certain."""
+        """Generate a query with a subquery in its WHERE."""
         queries = Queries(choices)
         text, scope = choices.pick((queries.match, queries.unwind))(Scope())
         if not scope.kinds:

@@ -1,6 +1,6 @@
-"""Windows of a sorted result, one behind the other, are the whole result: SKIP 0 LIMIT n, SKIP n LIMIT n, ...
+"""Consecutive pages of a sorted result add up to the whole result: SKIP 0 LIMIT n, SKIP n LIMIT n, ...
 
-The order leaves rows open only where they are equal, so each window has one answer.
+Only equal rows tie, so each page is deterministic.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class Windows:
         for number in range(count):
             tree = tree_of(query)
             end = tree.parts[0].clauses[-1]
-            assert isinstance(end, ast.Projection), "it was looked at"
+            assert isinstance(end, ast.Projection), "checked above"
             end.skip, end.limit = ast.Literal(0, 0, number * size), ast.Literal(0, 0, size)
             texts.append(written(tree, "\n"))
         answers = ask_all(bench, texts)

@@ -1,4 +1,4 @@
-"""A whole query inside ``CALL { }`` gives its rows, and so do its columns once more behind it."""
+"""Wrapping a query in ``CALL { }`` and returning its columns does not change its rows."""
 
 from __future__ import annotations
 
@@ -28,6 +28,6 @@ class WrappedQuery:
             f"UNWIND [0] AS zero\nCALL (zero) {{ {inner} }}\nRETURN {columns}",
             f"CALL () {{ {inner} }}\nWITH *\nRETURN {columns}",
         )
-        # The order of a subquery's rows is not kept by promise.
+        # The order of a subquery's rows is not guaranteed.
         unordered = Query(query.clauses, query.columns)
         return same(bench, unordered, [choices.pick(forms)])

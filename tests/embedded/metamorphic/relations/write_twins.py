@@ -1,5 +1,7 @@
-"""Writes that come to nothing, or to the same: MERGE twice is MERGE once; CREATE and then DELETE leaves the graph as it
-was; a property set to what it is changes nothing; writes that were undone by hand are undone. (GraspDB, ISSTA 2024.)"""
+"""Equivalent writes leave equal graphs. (GraspDB, ISSTA 2024.)
+
+MERGE is idempotent. CREATE followed by DELETE, a SET to the current value, and a manually undone write are no-ops.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +14,8 @@ from tests.support.generators.schema import LABELS, TYPES, VALUES
 
 __all__ = ["WriteTwins"]
 
-#: Each pair leaves the same graph; ``{l}`` and ``{m}`` are labels, ``{t}`` a type, ``{i}`` an integer, ``{s}`` a text.
+#: Each pair leaves the same graph; ``{l}`` and ``{m}`` are labels, ``{t}`` a type, ``{i}`` an integer, ``{s}`` a
+#: string.
 _PAIRS = (
     ("MERGE (a:{l} {{i: {i}}})", "MERGE (a:{l} {{i: {i}}}) WITH 1 AS x MERGE (b:{l} {{i: {i}}})"),
     (

@@ -1,5 +1,4 @@
-//! Takes the place of the crate `crc32c` in the fuzzer. All data have the same checksum, so a valid input stays
-//! valid for every checksum whatever the fuzzer changes in it.
+//! Replaces the `crc32c` crate in the fuzzer with a constant, so that mutated inputs pass checksum validation.
 
 pub fn crc32c(_: &[u8]) -> u32 {
     0

@@ -156,7 +156,7 @@ class Restore:
 
     def _dry_run_catalog(self, saved: Catalog, current: Catalog, unfinished: set[str]) -> None:
         """Run the last transaction with empty databases and roll it back, so that it cannot fail hours later."""
-        self._progress("trying users, roles and privileges")
+        self._progress("validating users, roles and privileges")
         dropped, created = current.databases.keys() - unfinished, saved.standard.keys() - unfinished
         commands: list[Command] = [("DROP DATABASE $name", {"name": name}) for name in dropped]
         commands += [("CREATE DATABASE $name", {"name": name}) for name in created]
@@ -245,7 +245,7 @@ class Restore:
 
     def _wait(self, name: str, seed: Seed) -> None:
         self._has_changed = True
-        self._seeder.wait_for_copies(
+        self._seeder.wait_for_replicas(
             name, seed.fingerprint, lambda text: self._progress(f"{name}: {text}")
         )
 
