@@ -126,8 +126,8 @@ class Etcd:
         """Find the leader from the metrics."""
         for client in clients:
             try:
-                with urllib.request.urlopen(f"http://127.0.0.1:{client}/metrics") as answer:
-                    metrics = answer.read().decode()
+                with urllib.request.urlopen(f"http://127.0.0.1:{client}/metrics") as response:
+                    metrics = response.read().decode()
             except OSError:
                 continue
             if "etcd_server_is_leader 1" in metrics:
@@ -225,7 +225,7 @@ def compare(samyama: Samyama, etcd: Etcd, duration_ms: int, rounds: int) -> Iter
             (samyama.run(shape, duration_ms), etcd.run(shape, duration_ms)) for _ in range(rounds)
         ]
         ours, theirs = (_median(runs) for runs in zip(*pairs, strict=True))
-        ratio = statistics.median(one.per_s / other.per_s for one, other in pairs)
+        ratio = statistics.median(left.per_s / other.per_s for left, other in pairs)
         name = "writes" if shape.operation == "put" else f"{shape.read_level} reads"
         yield [
             f"{name}, {shape.connections} × {shape.depth}",
@@ -247,7 +247,7 @@ def _median(rates: tuple[Rate, ...]) -> Rate:
     )
 
 
-def first_design(
+def design_targets(
     single: Samyama, three: Samyama, far: Samyama, duration_ms: int
 ) -> Iterator[list[str]]:
     """Yield a row for each original design target, with its measurement.
@@ -266,7 +266,10 @@ def first_design(
 
     yield ["one node: a write", "1.2 / 4.5 ms", latency(single)]
     yield ["three nodes: a write", "2.8 / 8.2 ms", latency(three)]
-    pairs = [[one.run(SHAPES[0], duration_ms).p50_us for one in (single, three)] for _ in range(3)]
+    pairs = [
+        [cluster.run(SHAPES[0], duration_ms).p50_us for cluster in (single, three)]
+        for _ in range(3)
+    ]
     ratio = statistics.median(of_three / of_one for of_one, of_three in pairs)
     yield ["three nodes against one: P50 of a write", "1.5 times", f"{ratio:.1f} times"]
     yield ["two data centres: a write", "15 / 45 ms", latency(far)]
@@ -341,7 +344,7 @@ def main() -> None:
                 console,
                 "Original design targets",
                 ["", "promised", "measured"],
-                lambda: first_design(single, three, far, duration_ms),
+                lambda: design_targets(single, three, far, duration_ms),
             )
     console.log(f"took {time.monotonic() - began_s:.0f} s")
 

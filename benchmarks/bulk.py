@@ -138,9 +138,7 @@ def _fill(node: Node, nodes: int, batch: int) -> Iterator[Figure]:
                 session.run(statement, rows=rows).consume()
                 waited_s += time.perf_counter() - started
             name = f"a graph of {nodes:,} nodes: creating {kind}"
-            yield Figure(
-                name, (_processor_s(node) - before_s) / count * 1e6, "µs of CPU each"
-            )
+            yield Figure(name, (_processor_s(node) - before_s) / count * 1e6, "µs of CPU each")
             yield Figure(name, count / waited_s, "a second")
     status = node.status()
     if (status.nodes, status.relationships) != (nodes, relationships):

@@ -55,7 +55,7 @@ def measure_databases(
             _Rate(*map(statistics.median, zip(*rates, strict=True)))
             for rates in zip(*pairs, strict=True)
         )
-        ratio = statistics.median(many.per_s / max(1, one.per_s) for one, many in pairs)
+        ratio = statistics.median(many.per_s / max(1, single.per_s) for single, many in pairs)
         yield (
             f"writes, {CONNECTIONS} × {depth}: {to_one.per_s:,.0f}/s to one database, "
             f"{to_many.per_s:,.0f}/s to {written}, ratio {ratio:.2f} (goal 0.8); "
@@ -73,7 +73,11 @@ def _leaders(cluster: Cluster, databases: int) -> dict[str, Node]:
 
     def spread() -> dict[str, Node] | None:
         listed = cluster.nodes[0].status().listed
-        wanted = {one.name: one.preferred_leader for one in listed if one.preferred_leader}
+        wanted = {
+            database.name: database.preferred_leader
+            for database in listed
+            if database.preferred_leader
+        }
         is_spread = (
             len(wanted) == databases and wanted.items() <= cluster.database_leaders().items()
         )

@@ -32,7 +32,8 @@ def _lag_s(archive: Path) -> float | None:
         status = read_status(open_store(str(archive)))
         return (
             time.time()
-            - max(done.complete_us for one, done in status.items() if one.name == "neo4j") / 1e6
+            - max(done.complete_us for database, done in status.items() if database.name == "neo4j")
+            / 1e6
         )
     return None
 

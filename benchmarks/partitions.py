@@ -22,7 +22,7 @@ from samyama.testing.bolt import BoltConnection
 __all__ = ["MACHINES", "Partitions", "chart", "measure_partitions", "seconds_on"]
 
 #: The per-partition subquery, and the clause that combines its results.
-QUESTION = "MATCH (s:Sale) WHERE s.price > 20 RETURN s.product AS product, count(*) AS sales, sum(s.price) AS revenue"
+SUBQUERY = "MATCH (s:Sale) WHERE s.price > 20 RETURN s.product AS product, count(*) AS sales, sum(s.price) AS revenue"
 TOTAL = (
     "RETURN product, sum(sales) AS sales, sum(revenue) AS revenue ORDER BY revenue DESC LIMIT 10"
 )
@@ -47,13 +47,13 @@ class Partitions(msgspec.Struct, frozen=True, kw_only=True):
     #: The same graph in all partitions, queried through the composite database.
     joined: float
     #: One partition, queried alone.
-    one: float
+    single: float
     #: The fan-out overhead of an empty query.
-    asking: float
+    overhead: float
 
 
 def measure_partitions(
-    directory: Path, sales: int, partitions: int, rounds: int, told: Callable[[str], None]
+    directory: Path, sales: int, partitions: int, rounds: int, on_progress: Callable[[str], None]
 ) -> Partitions:
     """Fill the databases on a dedicated node, and measure them alternately."""
     with Cluster(1, directory=directory) as cluster, _connected(cluster) as connection:
@@ -63,26 +63,28 @@ def measure_partitions(
             connection.run(f"CREATE DATABASE {name} WAIT")
         for name in names:
             connection.run(f"CREATE ALIAS parts.{name} FOR DATABASE {name}")
-        told(f"filling one database and {partitions} partitions with {sales:,} nodes each time")
+        on_progress(
+            f"filling one database and {partitions} partitions with {sales:,} nodes each time"
+        )
         share = sales // partitions
         _fill(connection, "whole", 0, share * partitions)
         for number, name in enumerate(names):
             _fill(connection, name, number * share, share)
         joined = "UNWIND graph.names() AS g CALL (g) {{ USE graph.byName(g) {} }} {}"
-        questions = {
-            "whole": ("whole", f"CALL () {{ {QUESTION} }} {TOTAL}"),
-            "joined": ("parts", joined.format(QUESTION, TOTAL)),
-            "one": (names[0], f"CALL () {{ {QUESTION} }} {TOTAL}"),
-            "asking": ("parts", joined.format(NOTHING, "RETURN count(*)")),
+        queries = {
+            "whole": ("whole", f"CALL () {{ {SUBQUERY} }} {TOTAL}"),
+            "joined": ("parts", joined.format(SUBQUERY, TOTAL)),
+            "single": (names[0], f"CALL () {{ {SUBQUERY} }} {TOTAL}"),
+            "overhead": ("parts", joined.format(NOTHING, "RETURN count(*)")),
         }
         whole, parts = (
-            connection.run(questions[of][1], db=questions[of][0]).rows for of in ("whole", "joined")
+            connection.run(queries[of][1], db=queries[of][0]).rows for of in ("whole", "joined")
         )
         if whole != parts:
             raise RuntimeError(f"the results differ: {whole} and {parts}")
-        times: dict[str, list[float]] = {of: [] for of in questions}
+        times: dict[str, list[float]] = {of: [] for of in queries}
         for _ in range(rounds):
-            for of, (database, text) in questions.items():
+            for of, (database, text) in queries.items():
                 times[of].append(_seconds(connection, database, text))
         medians = {of: statistics.median(found) for of, found in times.items()}
         return Partitions(
@@ -116,8 +118,8 @@ def seconds_on(measured: Partitions, machines: int) -> float:
     partitions, because one node coordinates them all.
     """
     processors = measured.processors * machines
-    reading = measured.one * measured.partitions / processors
-    return reading + measured.asking * processors / measured.partitions
+    reading = measured.single * measured.partitions / processors
+    return reading + measured.overhead * processors / measured.partitions
 
 
 def chart(measured: Partitions) -> Iterator[str]:
@@ -148,8 +150,8 @@ def main(sales: int, partitions: int, rounds: int) -> None:
     rows = {
         "in one database": found.whole,
         f"in {found.partitions} partitions": found.joined,
-        "one of the partitions alone": found.one,
-        f"empty query on {found.partitions} partitions": found.asking,
+        "one of the partitions alone": found.single,
+        f"empty query on {found.partitions} partitions": found.overhead,
     }
     for name, seconds in rows.items():
         click.echo(f"  {name:40} {seconds * 1000:8.2f} ms")

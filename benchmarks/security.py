@@ -26,7 +26,7 @@ from samyama.testing import Cluster
 __all__ = ["Cost", "measure_security"]
 
 PASSWORD = "measured with care"
-KINDS = ("off", "logon", "logon and TLS")
+KINDS = ("off", "login", "login and TLS")
 CONNECTIONS = 64
 
 
@@ -40,7 +40,7 @@ class Cost(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def measure_security(
-    directory: Path, duration_ms: int, rounds: int, told: Callable[[Cost], None]
+    directory: Path, duration_ms: int, rounds: int, on_result: Callable[[Cost], None]
 ) -> list[Cost]:
     """Measure single-node reads and three-node writes over 64 connections. ``on_result`` receives each result."""
     files = create_cluster(directory / "certificates", ["127.0.0.1"], 30)[0]
@@ -60,18 +60,18 @@ def measure_security(
                 clusters[kind] = stack.enter_context(cluster)
             load["duration_ms"] = duration_ms
             loads = {kind: _load(kind, cluster, load, files) for kind, cluster in clusters.items()}
-            for one in loads.values():
+            for variant in loads.values():
                 for statement, parameters in prepare:
-                    _must_succeed(one, statement, parameters)
+                    _must_succeed(variant, statement, parameters)
             rates: dict[str, list[float]] = {kind: [] for kind in KINDS}
             stack.enter_context(_on_processors([for_clients]))
             for _ in range(rounds):
-                for kind, one in loads.items():
-                    rates[kind].append(run_load(one).per_s)
+                for kind, variant in loads.items():
+                    rates[kind].append(run_load(variant).per_s)
         medians = {kind: statistics.median(found) for kind, found in rates.items()}
         for kind, per_s in medians.items():
             cost = Cost(load=name, kind=kind, per_s=per_s, share=per_s / medians["off"])
-            told(cost)
+            on_result(cost)
             costs.append(cost)
     return costs
 
@@ -146,7 +146,7 @@ def _must_succeed(load: Load, statement: str, parameters: dict[str, Generator]) 
 @click.option("--rounds", default=5, show_default=True, help="Report the median of this many runs.")
 def main(seconds: float, rounds: int) -> None:
     """Measure the overhead of authentication and TLS. Exits with 1 if it exceeds the limit."""
-    floors = {"off": 0.0, "logon": 0.95, "logon and TLS": 0.85}
+    floors = {"off": 0.0, "login": 0.95, "login and TLS": 0.85}
 
     def report(result: Cost) -> None:
         click.echo(

@@ -63,21 +63,23 @@ class Shape:
 
 
 @dataclass(frozen=True)
-class _Answers:
+class _Results:
     found: list[list[int]]
     each_ms: float
 
-    def against(self, exact: _Answers, name: str) -> str:
+    def against(self, exact: _Results, name: str) -> str:
         hits = sum(len({*a} & {*b}) for a, b in zip(self.found, exact.found, strict=True))
         recall = hits / max(1, sum(map(len, exact.found)))
         return f"{name:24}{recall:8.3f}{self.each_ms:10.3f}{exact.each_ms:10.2f}{exact.each_ms / self.each_ms:10.1f}"
 
 
-def _ask(search: Callable[[Any], list[int]], queries: Sequence[Any], passes: int) -> _Answers:
+def _run_queries(
+    search: Callable[[Any], list[int]], queries: Sequence[Any], passes: int
+) -> _Results:
     search(queries[0])
     began = time.process_time()
     found = [search(query) for _ in range(passes) for query in queries]
-    return _Answers(found[: len(queries)], (time.process_time() - began) * 1000 / len(found))
+    return _Results(found[: len(queries)], (time.process_time() - began) * 1000 / len(found))
 
 
 def measure_vectors(shape: Shape, query_count: int) -> Iterator[str]:
@@ -112,15 +114,17 @@ def _measure_searches(directory: str, vectors: Any, queries: Any) -> Iterator[st
             return list(session.run(SEARCH, {"query": query, "options": options}).value()[0])
 
         yield f"{'the ten nearest':24}{'recall':>8}{'ms':>10}{'scan, ms':>10}{'faster':>10}"
-        unfiltered = _ask(partial(search, {"exact": True}), queries.tolist(), 1)
+        unfiltered = _run_queries(partial(search, {"exact": True}), queries.tolist(), 1)
         for name, options in CASES.items():
             exact, passes = unfiltered, PASSES
             if "filter" in options:
                 exact, passes = (
-                    _ask(partial(search, {**options, "exact": True}), queries.tolist(), 1),
+                    _run_queries(partial(search, {**options, "exact": True}), queries.tolist(), 1),
                     1,
                 )
-            yield _ask(partial(search, options), queries.tolist(), passes).against(exact, name)
+            yield _run_queries(partial(search, options), queries.tolist(), passes).against(
+                exact, name
+            )
     if importlib.util.find_spec("usearch"):
         yield from _measure_usearch(vectors, queries, unfiltered)
 
@@ -140,14 +144,14 @@ def _load(db: samyama.Database, vectors: Any) -> Iterator[str]:
     yield f"the build in the background: {time.process_time() - created:.1f} s"
 
 
-def _measure_usearch(vectors: Any, queries: Any, exact: _Answers) -> Iterator[str]:
+def _measure_usearch(vectors: Any, queries: Any, exact: _Results) -> Iterator[str]:
     from usearch.index import Index
 
     index = Index(ndim=vectors.shape[1], metric="cos")
     began = time.process_time()
     index.add(np.arange(len(vectors)), vectors, threads=1)
     built_s = time.process_time() - began
-    found = _ask(
+    found = _run_queries(
         lambda query: index.search(query, NEIGHBOURS, threads=1).keys.tolist(), queries, PASSES
     )
     yield found.against(exact, "usearch, its defaults")

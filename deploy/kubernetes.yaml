@@ -2,7 +2,7 @@
 #     kubectl create namespace samyama
 #     kubectl apply --namespace samyama --filename deploy/kubernetes.yaml
 # Made by tools/render_chart.py from the chart in deploy/helm/samyama, with its default values.
-# Checksum of the chart: c07600900ea5dec64bc6d4e224b3385b42b6c7af09abc8c0673d91354855ace4
+# Checksum of the chart: cf61c736d3740efcc4f3a97dadf24a3a3d3def698d142be67cf46744a7ada982
 ---
 # Source: samyama/templates/protection.yaml
 apiVersion: networking.k8s.io/v1
@@ -32,10 +32,9 @@ spec:
       ports:
         - {port: bolt}
         - {port: http}
-
 ---
 # Source: samyama/templates/protection.yaml
-# Kubernetes may take away one node at a time, for example to empty a machine. So a majority always stays.
+# Allow one eviction at a time, for example during a drain, to preserve the quorum.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -75,7 +74,7 @@ data:
     bolt = "0.0.0.0:7687"
     peer = "0.0.0.0:7688"
     http = "0.0.0.0:7474"
-    # Nothing is encrypted. The NetworkPolicy of this chart says who can connect.
+    # Nothing is encrypted. The NetworkPolicy of this chart controls who can connect.
     insecure = true
 
     [security]
@@ -116,7 +115,7 @@ data:
     bolt = "0.0.0.0:7687"
     peer = "0.0.0.0:7688"
     http = "0.0.0.0:7474"
-    # Nothing is encrypted. The NetworkPolicy of this chart says who can connect.
+    # Nothing is encrypted. The NetworkPolicy of this chart controls who can connect.
     insecure = true
 
     [security]
@@ -157,7 +156,7 @@ data:
     bolt = "0.0.0.0:7687"
     peer = "0.0.0.0:7688"
     http = "0.0.0.0:7474"
-    # Nothing is encrypted. The NetworkPolicy of this chart says who can connect.
+    # Nothing is encrypted. The NetworkPolicy of this chart controls who can connect.
     insecure = true
 
     [security]
@@ -189,11 +188,10 @@ data:
     bolt = "samyama-3.samyama-nodes.samyama.svc.cluster.local:7687"
     peer = "samyama-3.samyama-nodes.samyama.svc.cluster.local:7688"
     http = "samyama-3.samyama-nodes.samyama.svc.cluster.local:7474"
-
 ---
 # Source: samyama/templates/services.yaml
-# For clients: leads to any node that can serve linearizable reads. Drivers with neo4j:// learn the other nodes there.
-# HTTP is about single nodes, so it is asked for at their own names.
+# The client service routes to any node that can serve linearizable reads. neo4j:// drivers discover the others from it.
+# HTTP endpoints are per node, so use the pods' own names for them.
 apiVersion: v1
 kind: Service
 metadata:
@@ -212,7 +210,7 @@ spec:
     - {name: bolt, port: 7687, targetPort: bolt}
 ---
 # Source: samyama/templates/services.yaml
-# Gives each node a name of its own. Nodes have to find each other before they are ready.
+# Gives each node a stable name. Nodes must resolve each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -233,7 +231,6 @@ spec:
     - {name: bolt, port: 7687, targetPort: bolt}
     - {name: peer, port: 7688, targetPort: peer}
     - {name: http, port: 7474, targetPort: http}
-
 ---
 # Source: samyama/templates/nodes.yaml
 apiVersion: apps/v1
@@ -251,8 +248,8 @@ spec:
   replicas: 3
   ordinals:
     start: 1
-  # A node is ready only when a majority runs, so all pods are started at once. Updates still replace one after the
-  # other, and wait until each is ready.
+  # A node is ready only with a quorum, so all pods start in parallel. Updates still replace one pod at a time, and wait
+  # for readiness.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   selector:
@@ -268,13 +265,13 @@ spec:
         app.kubernetes.io/managed-by: Helm
         helm.sh/chart: samyama-0.1.0
       annotations:
-        # Settings are read at the start, so pods are replaced when these change. Growing changes nothing for them, and
-        # newIds concern pods that are replaced anyway: the others must not stop while one is lost.
+        # Settings are read at startup, so changing them replaces the pods. Scaling up and newIds are excluded: healthy
+        # pods must not restart while one is lost.
         samyama/settings: e8ff94a9cbf0d249e1343b5577eb65005bdf6ecfb50646b0610e4db1c9d0615b
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # The pod first waits until it can be stopped. Then the node hands leadership over and lets open transactions end.
+      # The pod waits until it is safe to stop. Then the node transfers leadership and drains open transactions.
       terminationGracePeriodSeconds: 180
       securityContext:
         runAsNonRoot: true
@@ -316,7 +313,7 @@ spec:
             - {name: bolt, containerPort: 7687}
             - {name: peer, containerPort: 7688}
             - {name: http, containerPort: 7474}
-          # Kubernetes stops the pod when this ends, whatever its answer is.
+          # Kubernetes stops the pod when this exits, regardless of the exit code.
           lifecycle:
             preStop:
               exec:
@@ -328,7 +325,7 @@ spec:
                     SAMYAMA_PASSWORD="$(cat /etc/samyama/secret/password)"
                     samyama cluster can-stop --allow-downtime --timeout-s 120
                     $POD_NAME.samyama-nodes.samyama.svc.cluster.local:7474
-          # Reading a large log takes long. Until it is read, only this probe counts: for up to an hour.
+          # Replaying a large log is slow. This probe allows up to an hour for it.
           startupProbe:
             httpGet: {path: /health/live, port: http, scheme: HTTP}
             periodSeconds: 5
@@ -370,7 +367,7 @@ spec:
           secret:
             secretName: samyama
             defaultMode: 0440
-  # The disks stay when the cluster is uninstalled or shrinks. Delete them yourself.
+  # Volumes are retained on uninstall and scale-down. Delete them manually.
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain

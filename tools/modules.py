@@ -110,5 +110,7 @@ def cycles(files: Files, crate: str) -> list[list[str]]:
         return reached
 
     reach = {module: reachable(module) for module in edges}
-    groups = {frozenset(other for other in reach[one] if one in reach[other]) for one in edges}
+    groups = {
+        frozenset(other for other in reach[source] if source in reach[other]) for source in edges
+    }
     return sorted((sorted(group) for group in groups if group), key=len, reverse=True)

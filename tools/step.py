@@ -204,7 +204,7 @@ def main(arguments: list[str]) -> int:
     groups = groupby(arguments, lambda word: word != "--and")
     options = [parser.parse_args(list(words)) for is_step, words in groups if is_step]
     with ExitStack() as logs:
-        steps = [Step(one, logs.enter_context(tempfile.TemporaryFile())) for one in options]
+        steps = [Step(option, logs.enter_context(tempfile.TemporaryFile())) for option in options]
         running = steps.copy()
         try:
             watch(running)

@@ -76,7 +76,7 @@ _TIMED = {
 @dataclass(frozen=True)
 class _Run:
     elapsed_s: float
-    answer: object
+    result: object
 
 
 def _write_csv(directory: Path, nodes: int, ends: list[list[int]]) -> list[str]:
@@ -85,7 +85,7 @@ def _write_csv(directory: Path, nodes: int, ends: list[list[int]]) -> list[str]:
     with (directory / "nodes.csv").open("w") as file:
         file.write(":ID,k:long,v:float[]\n")
         file.writelines(
-            f"{k},{k},{';'.join(map(str, one))}\n" for k, one in enumerate(vectors.tolist())
+            f"{k},{k},{';'.join(map(str, vector))}\n" for k, vector in enumerate(vectors.tolist())
         )
     with (directory / "relationships.csv").open("w") as file:
         file.write(":START_ID,:END_ID,w:double\n")
@@ -114,8 +114,8 @@ def _servers(directory: Path, arguments: list[str]) -> Iterator[tuple[Cluster, N
 
 def _timed(work: Callable[[], object]) -> _Run:
     began_s = time.perf_counter()
-    answer = work()
-    return _Run(time.perf_counter() - began_s, answer)
+    result = work()
+    return _Run(time.perf_counter() - began_s, result)
 
 
 def _call(address: str, source_key: int, timed: _Timed) -> _Run:
@@ -155,7 +155,7 @@ def main(relationships: int, runs: int) -> None:
             (node,) = cluster.nodes
             networkit = NetworKit(node.http)
             reading = _best({"reading": partial(_timed, networkit.read)}, runs)["reading"]
-            assert reading.answer == relationships, "NetworKit gets all relationships"
+            assert reading.result == relationships, "NetworKit gets all relationships"
             click.echo(f"{relationships:,} relationships, {psutil.cpu_count()} cores")
             click.echo(f"Reading them for NetworKit takes {reading.elapsed_s:.3f} s more.")
             # The first call loads Java's classes and fills the page cache, so it is not timed.
@@ -181,7 +181,12 @@ def _others_s(*server_pids: int | None) -> float:
     """Return the CPU time that all other processes have used, plus a constant."""
     machine = psutil.cpu_times()
     own = [psutil.Process(pid).cpu_times() for pid in (None, *server_pids)]
-    return machine.user + machine.nice + machine.system - sum(one.user + one.system for one in own)
+    return (
+        machine.user
+        + machine.nice
+        + machine.system
+        - sum(process.user + process.system for process in own)
+    )
 
 
 def _report(algorithm: str, best: Mapping[str, _Run], others_cores: float) -> None:
@@ -189,7 +194,7 @@ def _report(algorithm: str, best: Mapping[str, _Run], others_cores: float) -> No
     click.echo(f"{algorithm} ({load})")
     for side, run in best.items():
         ratio = run.elapsed_s / best["Samyama"].elapsed_s
-        click.echo(f"  {side:<10}{run.elapsed_s:8.3f} s {ratio:6.1f} times   answer: {run.answer}")
+        click.echo(f"  {side:<10}{run.elapsed_s:8.3f} s {ratio:6.1f} times   result: {run.result}")
 
 
 if __name__ == "__main__":

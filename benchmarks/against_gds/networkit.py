@@ -30,11 +30,11 @@ class NetworKit:
     def read(self) -> int:
         """Return the number of relationships. JSON is used because Python decodes it much faster than Bolt."""
         rows = request(self._http_address, QUERY, {"statement": _ADJACENCY}).values
-        ids = np.array([one for one, _ in rows])
+        ids = np.array([source for source, _ in rows])
         numbers = np.zeros(ids.max() + 1, np.uintp)
         numbers[ids] = np.arange(len(ids))
         sources = np.repeat(numbers[ids], [len(targets) for _, targets in rows])
-        self._ends = sources, numbers[[one for _, targets in rows for one in targets]]
+        self._ends = sources, numbers[[target for _, targets in rows for target in targets]]
         self._node_count = len(ids)
         return len(sources)
 

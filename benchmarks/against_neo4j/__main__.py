@@ -103,26 +103,26 @@ def _row(figures: Figures) -> str:
 def _summary(results: list[Figures]) -> dict[str, Any]:
     good = [figures for figures in results if not figures.problem]
     summary: dict[str, Any] = {"queries": len(results), "problems": len(results) - len(good)}
-    summary["compared_without_rows"] = [one.name for one in good if not one.rows_compared]
+    summary["compared_without_rows"] = [result.name for result in good if not result.rows_compared]
     # The cliffs are excluded from the means, because they were chosen for their extreme ratios.
     if cliffs := [
-        (round(one.ratio, 2), one.name)
-        for one in good
-        if one.ratio and one.name.startswith("cliff.")
+        (round(result.ratio, 2), result.name)
+        for result in good
+        if result.ratio and result.name.startswith("cliff.")
     ]:
         summary["worst_cliff"] = min(cliffs)
-    good = [one for one in good if not one.name.startswith("cliff.")]
+    good = [result for result in good if not result.name.startswith("cliff.")]
     if good:
-        mean_ms = statistics.geometric_mean(one.elapsed_ms["samyama"] for one in good)
+        mean_ms = statistics.geometric_mean(result.elapsed_ms["samyama"] for result in good)
         summary["geometric_mean_of_samyama_ms"] = round(mean_ms, 3)
-    if ratios := {one.name: one.ratio for one in good if one.ratio}:
+    if ratios := {result.name: result.ratio for result in good if result.ratio}:
         worst = min(ratios, key=ratios.__getitem__)
         summary["geometric_mean_of_ratios"] = round(statistics.geometric_mean(ratios.values()), 2)
         summary |= {"worst_ratio": round(ratios[worst], 2), "worst_query": worst}
         summary["ratios_below_2"] = sum(ratio < 2 for ratio in ratios.values())
         # If this is high, Neo4j was not warm yet: raise --warm-up-s.
         summary["median_share_of_java_compilers"] = round(
-            statistics.median(one.compiling for one in good), 2
+            statistics.median(result.compiling for result in good), 2
         )
     return summary
 

@@ -69,14 +69,14 @@ def table(reports: list[dict[str, Any]]) -> str:
     """
     head = ["[query](../benchmarks/against_neo4j/queries.cypher)"]
     rows = {
-        one["name"]: [one["name"]]
+        result["name"]: [result["name"]]
         for report in reports
-        for one in report["results"]
-        if not one["name"].startswith("cliff.")
+        for result in report["results"]
+        if not result["name"].startswith("cliff.")
     }
     for report in sorted(reports, key=lambda report: report["relationships"]):
         head += [f"{report['relationships'] / 1e6:g} M: Samyama", "Neo4j", "ratio"]
-        results = {one["name"]: one for one in report["results"] if one["ratio"]}
+        results = {result["name"]: result for result in report["results"] if result["ratio"]}
         for name, row in rows.items():
             if name not in results:
                 raise ValueError(f"{name} was not measured on both servers in every report")

@@ -53,7 +53,7 @@ class Trial:
     def compare(self) -> None:
         """Record a problem if a server fails, or if the results differ."""
         for parameters in islice(self._parameters, COMPARISONS if "$" in self.query.text else 1):
-            answers = []
+            results = []
             for server in self.servers:
                 try:
                     # EXPLAIN compiles the query, so that the time below is that of its execution.
@@ -66,10 +66,10 @@ class Trial:
                     self.figures.problem = f"{server.name} fails: {failure}"
                     return
                 self._recent_s[server.name] = time.perf_counter() - started
-                answers.append(rows if self.query.ordered else sorted(rows, key=repr))
-            self.figures.rows_compared += len(answers[0])
-            if not same(answers[0], answers[-1]):
-                shown = " against ".join(f"{answer!r:.300}" for answer in answers)
+                results.append(rows if self.query.ordered else sorted(rows, key=repr))
+            self.figures.rows_compared += len(results[0])
+            if not same(results[0], results[-1]):
+                shown = " against ".join(f"{result!r:.300}" for result in results)
                 self.figures.problem = f"the results differ for {parameters}: {shown}"
                 return
             if self.figures.rows_compared and max(self._recent_s.values()) > 0.2:
@@ -148,10 +148,10 @@ def _processor_s(pid: int) -> float:
     return time.clock_gettime(~pid << 3 | 2)
 
 
-def same(one: Any, other: Any) -> bool:
+def same(left: Any, right: Any) -> bool:
     """Compare two results. Floats may differ in their last digits, because sums depend on row order."""
-    if type(one) is not type(other):
+    if type(left) is not type(right):
         return False
-    if isinstance(one, list):
-        return len(one) == len(other) and all(map(same, one, other))
-    return math.isclose(one, other) if isinstance(one, float) else bool(one == other)
+    if isinstance(left, list):
+        return len(left) == len(right) and all(map(same, left, right))
+    return math.isclose(left, right) if isinstance(left, float) else bool(left == right)

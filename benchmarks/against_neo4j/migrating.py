@@ -101,18 +101,18 @@ def prepare(cache: Path, relationships: int, seed: int) -> Path:
         print(f"Making {done}", file=sys.stderr)
         done.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=done.parent) as temporary:
-            made = Path(temporary) / "made"
+            staging = Path(temporary) / "made"
             for name in ("csv", "neo4j"):
-                (made / name).mkdir(parents=True)
-            generate(made / "csv", relationships, seed)
-            bulk_import(made / "neo4j", _import_arguments(made / "csv"))
-            with Neo4j(made / "neo4j", JAVA_OPTIONS, CURRENT) as neo4j:
+                (staging / name).mkdir(parents=True)
+            generate(staging / "csv", relationships, seed)
+            bulk_import(staging / "neo4j", _import_arguments(staging / "csv"))
+            with Neo4j(staging / "neo4j", JAVA_OPTIONS, CURRENT) as neo4j:
                 remote = connect(neo4j.address)
                 for statement in SCHEMA:
                     remote.session().run(statement).consume()
                 remote.close()
                 neo4j.stop()
-            made.rename(done)
+            staging.rename(done)
     return done
 
 
@@ -145,7 +145,7 @@ def _migrate(neo4j: Neo4j, directory: Path) -> float:
         # The command is the only child that has exited, unless this run built the store.
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         command_s = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
-        hashes = sum(int(one["hashes"], 16) for one in done["sums"].values()) % (1 << 128)
+        hashes = sum(int(entry["hashes"], 16) for entry in done["sums"].values()) % (1 << 128)
         print(
             f"migrate: {done['nodes']:,} nodes, {done['relationships']:,} relationships and"
             f" {len(done['schema'])} indexes and constraints in {done['total_s']:.1f} s\n"

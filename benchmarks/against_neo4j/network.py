@@ -170,16 +170,23 @@ class _Network:
         }
         self.write("nodes.Person", columns | self.origins(count))
         self.link_each("Person IS_LOCATED_IN City", self.city)
-        one = self.active_people(17 * count)
-        other = self.acquaintances(one)
-        one, other = one[one != other], other[one != other]
-        one, other = _distinct(np.minimum(one, other), np.maximum(one, other))
-        self.link("Person KNOWS Person", one, other, creationDate=self.instants(len(one)))
+        sources = self.active_people(17 * count)
+        targets = self.acquaintances(sources)
+        sources, targets = sources[sources != targets], targets[sources != targets]
+        sources, targets = _distinct(np.minimum(sources, targets), np.maximum(sources, targets))
+        self.link("Person KNOWS Person", sources, targets, creationDate=self.instants(len(sources)))
         self.link_tags("Person HAS_INTEREST Tag", count, 15 * count)
         universities, years = self.skewed(UNIVERSITIES, count), 2000 + self.uniform(12, count)
         self.link_each("Person STUDY_AT University", universities, classYear=years)
-        one, other = _distinct(self.uniform(count, 2 * count), self.skewed(COMPANIES, 2 * count))
-        self.link("Person WORK_AT Company", one, other, workFrom=2000 + self.uniform(13, len(one)))
+        sources, targets = _distinct(
+            self.uniform(count, 2 * count), self.skewed(COMPANIES, 2 * count)
+        )
+        self.link(
+            "Person WORK_AT Company",
+            sources,
+            targets,
+            workFrom=2000 + self.uniform(13, len(sources)),
+        )
 
     def write_forums(self) -> None:
         count = self.sizes.forums
@@ -202,9 +209,9 @@ class _Network:
         above = posts
         for level in np.split(comments, [len(comments) - (len(comments) >> n) for n in (1, 2, 3)]):
             drawn = self.random.permutation(above)[self.skewed(len(above), len(level), 1.5)]
-            parent[level] = answered = np.sort(drawn)
-            creator[level] = self.acquaintances(creator[answered])
-            self.created_ms[level] = self.created_ms[answered] + self.uniform(DAY_MS, len(level))
+            parent[level] = parents = np.sort(drawn)
+            creator[level] = self.acquaintances(creator[parents])
+            self.created_ms[level] = self.created_ms[parents] + self.uniform(DAY_MS, len(level))
             above = level
         for label, ids, words_max in (("Post", posts, 40), ("Comment", comments, 16)):
             content = self.sentences(len(ids), words_max)

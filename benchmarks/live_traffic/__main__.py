@@ -135,7 +135,9 @@ def main() -> None:
     parser.add_argument("--systems", nargs="+", choices=_SYSTEMS, default=_SYSTEMS)
     parser.add_argument("--patterns", default="", help="a regular expression for their names")
     parser.add_argument("--jobs", default="", help="a regular expression for their names")
-    parser.add_argument("--seconds", type=float, default=10, help="duration of each phase of a pattern")
+    parser.add_argument(
+        "--seconds", type=float, default=10, help="duration of each phase of a pattern"
+    )
     parser.add_argument("--rate", type=float, default=1, help="scales the patterns' arrival rates")
     parser.add_argument("--workers", type=int, default=16)
     parser.add_argument("--nodes", type=int, default=2_000_000, help="in the graph of the jobs")

@@ -16,7 +16,10 @@ from samyama._cli.terminal import Console
 
 @click.command()
 @click.option(
-    "--seconds", default=5.0, show_default=True, help="Duration of each load, after a one-second warm-up."
+    "--seconds",
+    default=5.0,
+    show_default=True,
+    help="Duration of each load, after a one-second warm-up.",
 )
 @click.option(
     "--directory",

@@ -84,7 +84,10 @@ def machine() -> dict[str, str]:
 
 
 def measure(
-    directory: Path, duration_ms: int, told: Callable[[Measured], None], store_report: str | None
+    directory: Path,
+    duration_ms: int,
+    on_result: Callable[[Measured], None],
+    store_report: str | None,
 ) -> Suite:
     """Run all benchmarks, with data in ``directory``. ``on_result`` receives each result.
 
@@ -92,14 +95,14 @@ def measure(
     """
     found, before = machine(), sync_floor(directory)
     measured = []
-    for one in (
+    for result in (
         *_writes(directory, duration_ms),
         *_reads(directory, duration_ms),
         *(_store(store_report) if store_report is not None else ()),
         *_embedded(),
     ):
-        told(one)
-        measured.append(one)
+        on_result(result)
+        measured.append(result)
     return Suite(
         machine=found,
         sync_floor_before=before,
@@ -108,7 +111,7 @@ def measure(
     )
 
 
-def _judge(
+def _evaluate(
     name: str,
     value: float,
     yardsticks_us: dict[str, float],
@@ -177,10 +180,12 @@ def _writes(directory: Path, duration_ms: int) -> Iterator[Measured]:
             )
 
         report, cpu_us = load(1, 1)
-        yield _judge("write_p50_1x1", report.latency.p50_us / 1000, yardsticks_us, report, cpu_us)
+        yield _evaluate(
+            "write_p50_1x1", report.latency.p50_us / 1000, yardsticks_us, report, cpu_us
+        )
         for name, depth in (("writes_64x1", 1), ("writes_64x16", 16)):
             report, cpu_us = load(64, depth)
-            yield _judge(name, report.per_s, yardsticks_us, report, cpu_us)
+            yield _evaluate(name, report.per_s, yardsticks_us, report, cpu_us)
 
 
 def _reads(directory: Path, duration_ms: int) -> Iterator[Measured]:
@@ -212,7 +217,7 @@ def _reads(directory: Path, duration_ms: int) -> Iterator[Measured]:
                     duration_ms=duration_ms,
                 ),
             )
-            yield _judge(name, report.per_s, yardsticks_us, report, cpu_us)
+            yield _evaluate(name, report.per_s, yardsticks_us, report, cpu_us)
 
 
 def _must_succeed(load: Load) -> None:
@@ -229,8 +234,8 @@ def _store(text: str) -> Iterator[Measured]:
     assert array is not None, text
     assert relationship is not None, text
     assert count is not None, text
-    yield _judge("count_3_hops", float(count[1]), {"array": float(array[1])})
-    yield _judge("relationship_bytes", float(relationship[1]), {})
+    yield _evaluate("count_3_hops", float(count[1]), {"array": float(array[1])})
+    yield _evaluate("relationship_bytes", float(relationship[1]), {})
 
 
 def _embedded() -> Iterator[Measured]:
@@ -239,12 +244,12 @@ def _embedded() -> Iterator[Measured]:
         db.execute(NODES, name="x" * PAYLOAD_BYTES).consume()
         yardsticks_us = {"sqlite": sqlite_read_us(READ_NODES, "x" * PAYLOAD_BYTES)}
         read_us = median_us(lambda id: db.execute(POINT_READ, id=id).consume())
-        yield _judge("embedded_read", read_us, yardsticks_us)
+        yield _evaluate("embedded_read", read_us, yardsticks_us)
         rounds = [db._node.plan_hit_ns(POINT_READ, {"id": 1}, 10_000) for _ in range(25)]
         hit_ns = statistics.median(ns for ns in rounds if ns is not None)
-        yield _judge("plan_hit", hit_ns / 1000, yardsticks_us)
+        yield _evaluate("plan_hit", hit_ns / 1000, yardsticks_us)
         miss_us = median_us(
             lambda number: db.execute(FIVE_CLAUSES.replace("other", f"other{number}")).consume(),
             200,
         )
-        yield _judge("plan_miss", miss_us / 1000, yardsticks_us)
+        yield _evaluate("plan_miss", miss_us / 1000, yardsticks_us)

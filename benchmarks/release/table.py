@@ -39,25 +39,27 @@ def print_suite(console: Console, suite: Suite) -> None:
         "CPU us per operation",
     ):
         table.add_column(column, justify="left" if column == "figure" else "right")
-    for one in suite.measured:
-        figure = FIGURES[one.name]
-        reached = one.ratio <= one.goal and one.reached
-        verdict = "goal met" if reached else "floor met" if one.reached else "[bold red]MISSED"
-        latency = one.report.latency if one.report else None
+    for result in suite.measured:
+        figure = FIGURES[result.name]
+        reached = result.ratio <= result.goal and result.reached
+        verdict = "goal met" if reached else "floor met" if result.reached else "[bold red]MISSED"
+        latency = result.report.latency if result.report else None
         table.add_row(
             figure.title,
-            f"{_number(one.value)} {figure.unit}",
+            f"{_number(result.value)} {figure.unit}",
             " + ".join(_part(name, count) for name, count in figure.yardstick.items()),
-            _number(one.ratio) if figure.yardstick else "",
-            _number(one.floor),
-            _number(one.goal),
+            _number(result.ratio) if figure.yardstick else "",
+            _number(result.floor),
+            _number(result.goal),
             verdict,
             f"{_milliseconds(latency.p50_us)} / {_milliseconds(latency.p99_us)}" if latency else "",
-            f"{sum(one.cpu_us.values()):.1f}" if one.cpu_us else "",
+            f"{sum(result.cpu_us.values()):.1f}" if result.cpu_us else "",
         )
     console.print(table)
     for name, meaning in YARDSTICKS.items():
-        times = [one.yardsticks_us[name] for one in suite.measured if name in one.yardsticks_us]
+        times = [
+            result.yardsticks_us[name] for result in suite.measured if name in result.yardsticks_us
+        ]
         if times:
             shown = ", then ".join(map(_number, dict.fromkeys(times)))
             console.print(f"{name}: {meaning}: {shown} us", highlight=False)

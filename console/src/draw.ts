@@ -1,7 +1,7 @@
 /** Draws graphs and plans on any page, such as a notebook. It is built as one file, `draw.js`, without the console around it. */
 import { h, render } from "preact";
-import planStyle from "./answer/plan.css?inline";
-import { PlanView } from "./answer/plan.tsx";
+import planStyle from "./result/plan.css?inline";
+import { PlanView } from "./result/plan.tsx";
 import { inkFor } from "./graph/colours.ts";
 import { Drawing } from "./graph/drawing.ts";
 import type { GraphData } from "./graph/model.ts";
@@ -19,7 +19,7 @@ export function drawGraph(element: HTMLElement, data: GraphData): () => void {
   const drawing = new Drawing(box, data, { captions: {}, size: "equal" }, inkFor(isDark), {
     onChoose: (item) => (box.title = item ? describe(item.properties) : ""),
     onExpand: nothing,
-    onStand: nothing,
+    onSettled: nothing,
   });
   return () => {
     drawing.remove();

@@ -9,7 +9,7 @@ import { asProblem } from "./server/errors.ts";
 import { type NodeSettings, readSettings } from "./server/settings.ts";
 import { SignIn } from "./sign_in.tsx";
 import { TopBar } from "./top_bar.tsx";
-import { type Page, place } from "./ui/place.ts";
+import { type Page, place } from "./ui/route.ts";
 
 const LOADERS: Record<Page, () => Promise<{ default: ComponentType }>> = {
   query: () => import("./query/page.tsx"),

@@ -1,7 +1,7 @@
 /** The top bar: navigation, the selected database and its leader. */
 import { connection, database, signOut } from "./server/connection.ts";
 import { databases, leadership, readDatabases } from "./server/databases.ts";
-import { type Page, place } from "./ui/place.ts";
+import { type Page, place } from "./ui/route.ts";
 import { type Theme, theme } from "./ui/theme.ts";
 
 const PAGES: [Page, string][] = [

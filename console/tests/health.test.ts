@@ -63,9 +63,9 @@ test("a cluster in which all nodes are up is healthy", () => {
 });
 
 test("one unreachable node of three is a warning, two are bad", () => {
-  const silent = { connectionError: "no answer" };
-  assert.deepEqual(levels([member(1), member(2), member(3, silent)]), ["warning"]);
-  assert.deepEqual(levels([member(1), member(2, silent), member(3, silent)]), ["bad"]);
+  const unreachable = { connectionError: "no answer" };
+  assert.deepEqual(levels([member(1), member(2), member(3, unreachable)]), ["warning"]);
+  assert.deepEqual(levels([member(1), member(2, unreachable), member(3, unreachable)]), ["bad"]);
 });
 
 test("a database without a leader is bad, one that is stopped is not", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import neo4j from "neo4j-driver-lite";
-import { asText, rowsAsCsv, rowsAsJson } from "../src/answer/values.ts";
+import { asText, rowsAsCsv, rowsAsJson } from "../src/result/values.ts";
 import { collectGraph } from "../src/graph/collect.ts";
 
 const ada = new neo4j.types.Node(1n, ["Person"], { name: "Ada", "born in": 1815n }, "4:a:1");

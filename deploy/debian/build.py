@@ -116,7 +116,7 @@ def _place_program(root: Path, wheel: Path) -> None:
             script.unlink()
     settings = program / "pyvenv.cfg"
     lines = settings.read_text("utf-8").splitlines()
-    _write(settings, "\n".join(one for one in lines if not one.startswith("command")) + "\n")
+    _write(settings, "\n".join(line for line in lines if not line.startswith("command")) + "\n")
     _write(program / "bin/samyama", LAUNCHER, mode=0o755)
     (root / "usr/bin").mkdir()
     (root / "usr/bin/samyama").symlink_to("../lib/samyama/bin/samyama")

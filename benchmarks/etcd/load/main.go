@@ -52,8 +52,8 @@ func (l *load) request(client *clientv3.Client) error {
 		_, err := client.Put(context.Background(), key(l.nextKey.Add(1)), l.value)
 		return err
 	}
-	answer, err := client.Get(context.Background(), key(1+rand.Int64N(int64(l.keys))))
-	if err == nil && len(answer.Kvs) != 1 {
+	response, err := client.Get(context.Background(), key(1+rand.Int64N(int64(l.keys))))
+	if err == nil && len(response.Kvs) != 1 {
 		return fmt.Errorf("a key is missing: write %d keys first", l.keys)
 	}
 	return err
@@ -128,7 +128,7 @@ func main() {
 	endpoints := flag.String("endpoints", "", "addresses, separated by commas")
 	flag.StringVar(&l.operation, "operation", "put", "put, get, or fill, which writes the keys that gets ask for")
 	flag.IntVar(&l.connections, "connections", 1, "the number of connections")
-	flag.IntVar(&l.depth, "depth", 1, "requests under way on each connection")
+	flag.IntVar(&l.depth, "depth", 1, "in-flight requests per connection")
 	flag.IntVar(&l.keys, "keys", 10_000, "gets ask for keys from 1 to this one")
 	firstKey := flag.Int64("first-key", 1, "puts write keys from this one on")
 	valueBytes := flag.Int("value-bytes", 200, "the length of a value")

@@ -41,8 +41,7 @@ export function examine({ members, databases }: ClusterView, now: number): Findi
     findings.push({
       level: "warning",
       what: `The leader of a database changed ${most} times in the last hour.`,
-      remedy:
-        "See the reasons below. Leader timeouts usually indicate an overloaded machine or network.",
+      remedy: "See the reasons below. Leader timeouts usually indicate an overloaded machine or network.",
     });
   }
   return findings.toSorted((a, b) => Number(a.level === "warning") - Number(b.level === "warning"));
@@ -50,27 +49,27 @@ export function examine({ members, databases }: ClusterView, now: number): Findi
 
 function examineMajority(members: Member[]): Finding[] {
   const voters = members.filter((member) => member.voter);
-  const silent = voters.filter((member) => member.connectionError !== undefined);
-  if (silent.length === 0) return [];
-  const names = silent.map((member) => `node ${member.id} (${member.bolt})`).join(" and ");
-  const verb = silent.length === 1 ? "does" : "do";
+  const unreachable = voters.filter((member) => member.connectionError !== undefined);
+  if (unreachable.length === 0) return [];
+  const names = unreachable.map((member) => `node ${member.id} (${member.bolt})`).join(" and ");
+  const verb = unreachable.length === 1 ? "is" : "are";
   const needed = Math.floor(voters.length / 2) + 1;
-  const answering = voters.length - silent.length;
-  if (answering < needed) {
+  const reachable = voters.length - unreachable.length;
+  if (reachable < needed) {
     return [
       {
         level: "bad",
-        what: `${capital(names)} ${verb} not respond. Writes need ${needed} of ${voters.length} nodes, so nothing can be written.`,
+        what: `${capital(names)} ${verb} unreachable. Writes need ${needed} of ${voters.length} nodes, so nothing can be written.`,
         remedy:
           "Restart these nodes with their data directories. If their disks are lost: docs/operations/disaster_recovery.md.",
       },
     ];
   }
-  const left = answering - needed;
+  const left = reachable - needed;
   return [
     {
       level: "warning",
-      what: `${capital(names)} ${verb} not respond. The cluster is available; ${left === 0 ? "one more loss would stop all writes" : `${left} more may fail`}.`,
+      what: `${capital(names)} ${verb} unreachable. The cluster is available; ${left === 0 ? "one more loss would stop all writes" : `${left} more may fail`}.`,
       remedy: "Restart it. If its disk is lost, replace it with `samyama cluster replace`.",
     },
   ];
@@ -103,7 +102,8 @@ function examineReplicas(databases: DatabaseOnNode[]): Finding[] {
   const starting = having("starting").map((row): Finding => ({
     level: "warning",
     what: `Node ${row.serverID} does not serve ${row.name} yet: ${row.statusMessage}.`,
-    remedy: "It recovers automatically. Do not stop another node meanwhile: `samyama cluster can-stop` reports when it is safe.",
+    remedy:
+      "It recovers automatically. Do not stop another node meanwhile: `samyama cluster can-stop` reports when it is safe.",
   }));
   return [...quarantined, ...starting.slice(0, 3)];
 }

@@ -1,5 +1,5 @@
 /** A member's leadership, replication lag and capacity. */
-import { duration } from "../answer/outcome.ts";
+import { duration } from "../result/outcome.ts";
 import { flushTime, percent } from "./health.ts";
 import { electionsOf, leadersOf } from "./leaders.ts";
 import type { Member } from "./rows.ts";
@@ -62,14 +62,20 @@ export function MemberCard({ member, view }: { member: Member; view: ClusterView
   const { node } = member;
   const isLeader = !member.connectionError && leads(member, view).startsWith("leads");
   return (
-    <article class={`member ${member.connectionError ? "silent" : ""}`} aria-label={`Node ${member.id}`} data-leader={isLeader}>
+    <article
+      class={`member ${member.connectionError ? "unreachable" : ""}`}
+      aria-label={`Node ${member.id}`}
+      data-leader={isLeader}
+    >
       <h2>
         Node {member.id}{" "}
-        <span class={member.connectionError ? "bad" : "quiet"}>{member.connectionError ? "is unreachable" : leads(member, view)}</span>
+        <span class={member.connectionError ? "bad" : "quiet"}>
+          {member.connectionError ? "unreachable" : leads(member, view)}
+        </span>
       </h2>
       <p class="quiet">{member.bolt}</p>
       {member.silentSince !== undefined && <p>Since {new Date(member.silentSince).toLocaleTimeString()}</p>}
-      {member.refusal !== undefined && <p>{member.refusal}</p>}
+      {member.rejection !== undefined && <p>{member.rejection}</p>}
       {node && (
         <dl>
           <dt>Replication lag</dt>

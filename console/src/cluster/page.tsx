@@ -11,7 +11,7 @@ import { cluster, type ClusterView, watchCluster } from "./watch.ts";
 function Verdict({ view }: { view: ClusterView }) {
   const findings = examine(view, Date.now());
   const isBad = findings.some((finding) => finding.level === "bad");
-  const title = isBad ? "Unhealthy" : findings.length > 0 ? "Needs attention" : "Healthy";
+  const title = isBad ? "Action required" : findings.length > 0 ? "Needs attention" : "Healthy";
   const level = isBad ? "bad" : findings.length > 0 ? "warning" : "good";
   return (
     <section class={`verdict ${level}`} role="status" aria-label="Health">

@@ -83,7 +83,7 @@ export interface Member {
   /** Why the member is unreachable, if it is. */
   connectionError?: string;
   /** The error that the member returned, such as a missing privilege. */
-  refusal?: string;
+  rejection?: string;
   /** When it became unreachable, by the browser's clock. */
   silentSince?: number;
   node?: NodeRow;

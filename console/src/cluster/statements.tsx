@@ -1,6 +1,6 @@
 /** Running transactions and slow statements. */
 import { useSignal } from "@preact/signals";
-import { duration } from "../answer/outcome.ts";
+import { duration } from "../result/outcome.ts";
 import { asProblem } from "../server/errors.ts";
 import { type ClusterView, endTransaction } from "./watch.ts";
 

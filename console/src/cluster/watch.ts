@@ -49,25 +49,25 @@ function driverOf(bolt: string): Driver {
 }
 
 /** Runs queries that a node serves from local state. */
-async function queryNode<Answers extends unknown[]>(bolt: string, ...questions: string[]): Promise<Answers> {
+async function queryNode<Results extends unknown[]>(bolt: string, ...queries: string[]): Promise<Results> {
   const session = driverOf(bolt).session({ database: "system", defaultAccessMode: neo4j.session.READ });
   try {
-    const answers: unknown[] = [];
-    for (const question of questions) {
+    const results: unknown[] = [];
+    for (const query of queries) {
       const metadata = { "samyama.read": "stale", console: "watch" };
-      const { records } = await session.run(question, {}, { metadata });
-      answers.push(records.map((record) => record.toObject()));
+      const { records } = await session.run(query, {}, { metadata });
+      results.push(records.map((record) => record.toObject()));
     }
-    return answers as Answers;
+    return results as Results;
   } finally {
     // Not awaited, because a dead node would delay the result.
     void session.close().catch(() => undefined);
   }
 }
 
-function withTimeout<T>(answer: Promise<T>): Promise<T> {
+function withTimeout<T>(result: Promise<T>): Promise<T> {
   const end = new Promise<never>((_, reject) => setTimeout(() => reject(new Error("Request timed out.")), TIMEOUT_MS));
-  return Promise.race([answer, end]);
+  return Promise.race([result, end]);
 }
 
 async function readMember(member: Known): Promise<Member> {
@@ -89,7 +89,7 @@ async function readMember(member: Known): Promise<Member> {
     return { ...member, ...(node && { node }), replication, archive, elections, flushes, slow, transactions: others };
   } catch (error) {
     const problem = asProblem(error);
-    if (problem.code.startsWith("Neo.")) return { ...member, ...nothing, refusal: problem.message };
+    if (problem.code.startsWith("Neo.")) return { ...member, ...nothing, rejection: problem.message };
     const before = members.get(member.id);
     return { ...member, ...nothing, connectionError: problem.message, silentSince: before?.silentSince ?? Date.now() };
   }

@@ -1,6 +1,6 @@
 /** Extracts the nodes and relationships from a result. */
 import type { Node, Relationship } from "neo4j-driver-lite";
-import { isNode, isPath, isPlainMap, isRelationship } from "../answer/values.ts";
+import { isNode, isPath, isPlainMap, isRelationship } from "../result/values.ts";
 import type { GraphData, GraphNode, GraphRelationship } from "./model.ts";
 
 /** Collects the distinct nodes and relationships, including those in lists, maps and paths. */

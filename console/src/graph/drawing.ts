@@ -16,7 +16,7 @@ export interface DrawingEvents {
   onChoose(item: GraphNode | GraphRelationship | undefined): void;
   onExpand(node: GraphNode): void;
   /** Called once the layout has settled, with the time since they were added. */
-  onStand(elapsedMs: number): void;
+  onSettled(elapsedMs: number): void;
 }
 
 /** With more relationships than this, they are plain lines without arrowheads and types. */
@@ -95,9 +95,9 @@ export class Drawing {
       indexes.get(from) as number,
       indexes.get(to) as number,
     ]);
-    this.#layout.start({ positions, fixed, links, heat }, (answer) => {
-      this.#place(nodes, answer);
-      if (answer.isDone) this.#events.onStand(performance.now() - started);
+    this.#layout.start({ positions, fixed, links, heat }, (update) => {
+      this.#place(nodes, update);
+      if (update.isDone) this.#events.onSettled(performance.now() - started);
     });
   }
 
@@ -117,7 +117,10 @@ export class Drawing {
     const { left, right, top, bottom } = this.scene.extent();
     const { clientWidth: width, clientHeight: height } = this.#element;
     const side = Math.min(MARGIN.side, width / 8);
-    const fitting = Math.min((width - 2 * side) / (right - left), (height - MARGIN.top - MARGIN.bottom) / (bottom - top));
+    const fitting = Math.min(
+      (width - 2 * side) / (right - left),
+      (height - MARGIN.top - MARGIN.bottom) / (bottom - top),
+    );
     const scale = Math.min(1, Math.max(fitting, SCALE.min));
     return { x: (left + right) / 2, y: (top + bottom + (MARGIN.bottom - MARGIN.top) / scale) / 2, scale };
   }

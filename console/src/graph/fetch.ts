@@ -1,5 +1,5 @@
 /** Fetches entities beyond those in a result. */
-import { fetchRows, database, moment } from "../server/connection.ts";
+import { fetchRows, database, pointInTime } from "../server/connection.ts";
 import { collectGraph } from "./collect.ts";
 import type { GraphData } from "./model.ts";
 
@@ -9,7 +9,7 @@ const RELATIONSHIPS_MAX = 10_000;
 
 /** Reads at the same point in time as the displayed result. */
 function read<Row extends object>(statement: string, parameters: Record<string, unknown>): Promise<Row[]> {
-  return fetchRows<Row>(statement, parameters, database.value, moment.value);
+  return fetchRows<Row>(statement, parameters, database.value, pointInTime.value);
 }
 
 /** The neighbours of a node, with their relationships to it. */

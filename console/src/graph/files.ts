@@ -72,6 +72,9 @@ export function asPng(drawing: Drawing, ink: Ink): Promise<Blob> {
   const part = { nodes: nodes.values(), lines: lines.values(), isDetailed: lines.size <= DETAILED_MAX };
   paint(context, part, { x: (left + right) / 2, y: (top + bottom) / 2, scale: 1 }, ink, undefined);
   return new Promise((resolve, reject) => {
-    canvas.toBlob((blob) => (blob ? resolve(blob) : reject(new Error("The browser could not create the image."))), "image/png");
+    canvas.toBlob(
+      (blob) => (blob ? resolve(blob) : reject(new Error("The browser could not create the image."))),
+      "image/png",
+    );
   });
 }

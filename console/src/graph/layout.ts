@@ -6,14 +6,14 @@ export class Layout {
   #worker: Worker | undefined;
 
   /** Restarts the layout. `onPositions` receives the node positions until they settle. */
-  start(question: LayoutRequest, onPositions: (answer: LayoutUpdate) => void): void {
+  start(request: LayoutRequest, onPositions: (update: LayoutUpdate) => void): void {
     this.stop();
     this.#worker = new LayoutWorker();
     this.#worker.onmessage = ({ data }: MessageEvent<LayoutUpdate>) => {
       onPositions(data);
       if (data.isDone) this.stop();
     };
-    this.#worker.postMessage(question);
+    this.#worker.postMessage(request);
   }
 
   stop(): void {

@@ -1,6 +1,6 @@
 /** The graph's side panel: an overview with style controls, or the properties of the selection. */
 import { useSignal } from "@preact/signals";
-import { asText } from "../answer/values.ts";
+import { asText } from "../result/values.ts";
 import { colourOf } from "./colours.ts";
 import { captionOf, type GraphNode, type GraphRelationship } from "./model.ts";
 import type { GraphStyle } from "./scene.ts";

@@ -1,6 +1,6 @@
 /** State shared by the graph and its panel, and the actions that expand the graph. */
 import type { Signal } from "@preact/signals";
-import { count } from "../answer/outcome.ts";
+import { count } from "../result/outcome.ts";
 import { asProblem } from "../server/errors.ts";
 import type { Drawing } from "./drawing.ts";
 import { fetchBetween, fetchNeighbours, fetchNodes } from "./fetch.ts";

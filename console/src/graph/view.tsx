@@ -1,7 +1,7 @@
 /** The graph view: drawing, buttons and side panel. */
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
-import { count, duration } from "../answer/outcome.ts";
+import { count, duration } from "../result/outcome.ts";
 import { asProblem } from "../server/errors.ts";
 import { download } from "../ui/download.ts";
 import { isDark } from "../ui/theme.ts";
@@ -35,7 +35,7 @@ export default function GraphView({ data }: { data: GraphData }) {
     const drawing = new Drawing(element.current as HTMLDivElement, data, state.look.value, inkFor(isDark.value), {
       onChoose: (item) => (state.chosen.value = item),
       onExpand: (node) => void expand(state, node),
-      onStand: (elapsed) => element.current?.setAttribute("data-stands-after", duration(elapsed)),
+      onSettled: (elapsed) => element.current?.setAttribute("data-stands-after", duration(elapsed)),
     });
     state.drawing.value = drawing;
     void complete(state, data).catch((error: unknown) => (state.message.value = asProblem(error).message));

@@ -117,7 +117,8 @@ export const LESSONS: Lesson[] = [
     title: "How are two people connected?",
     query:
       "MATCH p = shortestPath((a:Person {name: 'Caroline Herschel'})-[*]-(b:Person {name: 'Ada Lovelace'}))\nRETURN p",
-    explanation: "The star stands for any number of steps. shortestPath() finds a path with as few of them as possible.",
+    explanation:
+      "The star stands for any number of steps. shortestPath() finds a path with as few of them as possible.",
   },
   {
     title: "How does the database find this?",

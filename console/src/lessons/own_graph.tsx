@@ -6,9 +6,9 @@ CREATE path = (:Person {name: 'Me'})-[:LIVES_IN]->(:Town {name: 'My town'})
 RETURN path`;
 
 export function OwnGraph() {
-  if (text.value.trim()) return <p class="answer-line quiet">Click Run to see the result.</p>;
+  if (text.value.trim()) return <p class="result-line quiet">Click Run to see the result.</p>;
   return (
-    <div class="answer-line">
+    <div class="result-line">
       <p>Results appear here. If a query returns nodes, they are drawn as a graph.</p>
       <p>
         <button onClick={() => setText(OWN_GRAPH)}>Create your own graph</button>

@@ -9,10 +9,10 @@ import { effect, signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { cypherCompletion } from "../cypher/completion.ts";
 import { cypherHighlighting } from "../cypher/highlight.ts";
-import { cypherLinter, underline } from "../cypher/mistakes.ts";
+import { cypherLinter, underline } from "../cypher/lint.ts";
 import { isDark } from "../ui/theme.ts";
-import { persisted } from "../ui/kept.ts";
-import type { StatementResult } from "./answers.ts";
+import { persisted } from "../ui/persisted.ts";
+import type { StatementResult } from "./results.ts";
 import { mayBeSecret } from "./history.ts";
 
 const persistedText = persisted("text", "");

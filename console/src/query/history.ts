@@ -1,5 +1,5 @@
 /** Query history and saved queries. */
-import { persisted } from "../ui/kept.ts";
+import { persisted } from "../ui/persisted.ts";
 
 const HISTORY_MAX = 100;
 

@@ -1,13 +1,13 @@
 /** The query page. */
 import { useEffect } from "preact/hooks";
-import { ResultView } from "../answer/answer.tsx";
+import { ResultView } from "../result/result.tsx";
 import { OwnGraph } from "../lessons/own_graph.tsx";
 import { database } from "../server/connection.ts";
-import { place } from "../ui/place.ts";
-import { answers, chosen, isRunning, stop } from "./answers.ts";
+import { place } from "../ui/route.ts";
+import { results, chosen, isRunning, stop } from "./results.ts";
 import { Editor, setText, text } from "./editor.tsx";
 import { mayBeSecret, save } from "./history.ts";
-import { TimeTravelNotice } from "./past.tsx";
+import { TimeTravelNotice } from "./time_travel.tsx";
 import "./query.css";
 import { Sidebar } from "./sidebar.tsx";
 import { runText } from "./start.ts";
@@ -31,12 +31,12 @@ function useLink(): void {
 
 /** One button for each statement, if there are several. */
 function Statements() {
-  if (answers.value.length < 2) return null;
+  if (results.value.length < 2) return null;
   return (
     <div class="statements" role="tablist" aria-label="Statements">
-      {answers.value.map((answer, at) => (
-        <button key={answer.key} role="tab" aria-selected={chosen.value === at} onClick={() => (chosen.value = at)}>
-          <span class={answer.state === "failed" ? "bad" : "quiet"}>{at + 1}</span> <code>{answer.statement}</code>
+      {results.value.map((result, at) => (
+        <button key={result.key} role="tab" aria-selected={chosen.value === at} onClick={() => (chosen.value = at)}>
+          <span class={result.state === "failed" ? "bad" : "quiet"}>{at + 1}</span> <code>{result.statement}</code>
         </button>
       ))}
     </div>
@@ -45,7 +45,7 @@ function Statements() {
 
 export default function QueryPage() {
   useLink();
-  const answer = answers.value[chosen.value];
+  const result = results.value[chosen.value];
   return (
     <main class="query">
       <h1 class="unseen">Query</h1>
@@ -74,7 +74,7 @@ export default function QueryPage() {
           <TimeTravelNotice />
         </div>
         <Statements />
-        {answer ? <ResultView key={answer.key} answer={answer} /> : <OwnGraph />}
+        {result ? <ResultView key={result.key} result={result} /> : <OwnGraph />}
       </section>
     </main>
   );

@@ -1,11 +1,11 @@
 /** The sidebar: tutorial, saved queries, history, time travel and parameters. */
 import type { ComponentChildren } from "preact";
 import { Lessons } from "../lessons/lessons.tsx";
-import { persisted } from "../ui/kept.ts";
+import { persisted } from "../ui/persisted.ts";
 import { setText } from "./editor.tsx";
 import { history, saved } from "./history.ts";
 import { parametersProblem, parametersText, readParameters } from "./parameters.ts";
-import { TimeTravel } from "./past.tsx";
+import { TimeTravel } from "./time_travel.tsx";
 
 /** Which sections are open. */
 const open = persisted<Record<string, boolean>>("sections", { "First steps": true });

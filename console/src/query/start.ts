@@ -1,5 +1,5 @@
 /** Runs the editor's content with the current parameters. */
-import { answers, showError, run } from "./answers.ts";
+import { results, showError, run } from "./results.ts";
 import { underlineError, text } from "./editor.tsx";
 import { parametersProblem, readParameters } from "./parameters.ts";
 
@@ -10,6 +10,6 @@ export async function runText(statements = text.value): Promise<void> {
     return;
   }
   await run(statements);
-  const failed = answers.value.find((answer) => answer.state === "failed");
+  const failed = results.value.find((result) => result.state === "failed");
   if (failed) underlineError(failed);
 }

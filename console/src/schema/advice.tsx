@@ -1,7 +1,7 @@
 /** Which indexes are missing, each with the statement that creates it. */
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import { count } from "../answer/outcome.ts";
+import { count } from "../result/outcome.ts";
 import { quoteName } from "../cypher/names.ts";
 import { findMissingIndexes, type MissingIndex } from "./missing_indexes.ts";
 import { linkTo, type Schema } from "./read.ts";

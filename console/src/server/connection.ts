@@ -22,9 +22,9 @@ export const connection = signal<Connection | undefined>(undefined);
 export const database = signal<string | undefined>(undefined);
 
 /** The transaction number or the time as of which statements read. Undefined for the present. */
-export const moment = signal<string | undefined>(undefined);
+export const pointInTime = signal<string | undefined>(undefined);
 // A transaction number means something else in each database.
-database.subscribe(() => (moment.value = undefined));
+database.subscribe(() => (pointInTime.value = undefined));
 
 export function openDriver(hostAndPort: string, login: Login | undefined): Driver {
   const token: AuthToken = login
@@ -79,8 +79,8 @@ export async function fetchRows<Row extends object>(
 ): Promise<Row[]> {
   const session = openSession(where, asOf);
   try {
-    const answer = await session.run(statement, parameters, { metadata: metadataFor(asOf) });
-    return answer.records.map((record) => record.toObject() as Row);
+    const result = await session.run(statement, parameters, { metadata: metadataFor(asOf) });
+    return result.records.map((record) => record.toObject() as Row);
   } finally {
     await session.close();
   }

@@ -59,7 +59,7 @@ export function leadership(rows: DatabaseOnNode[], name: string | undefined): st
   if (rows.some((row) => row.name === name && row.type === "composite")) return "composite database";
   if (rows.some((row) => row.name === name && row.requestedStatus === "offline")) return "stopped";
   const leader = rows.find((row) => row.name === name && row.writer);
-  if (!leader) return "no leader at the moment";
+  if (!leader) return "no leader right now";
   const id = Number(leader.serverID);
   return id === here ? `led by this node (${id})` : `led by node ${id}; this is node ${here}`;
 }

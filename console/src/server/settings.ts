@@ -10,9 +10,9 @@ export interface NodeSettings {
 }
 
 export async function readSettings(): Promise<NodeSettings> {
-  const answer = await fetch("settings.json");
-  if (!answer.ok) throw new Error(`The node returned ${answer.status} for settings.json.`);
-  return (await answer.json()) as NodeSettings;
+  const response = await fetch("settings.json");
+  if (!response.ok) throw new Error(`The node returned ${response.status} for settings.json.`);
+  return (await response.json()) as NodeSettings;
 }
 
 /** The driver URI of a node. An HTTPS page may only open encrypted connections. */

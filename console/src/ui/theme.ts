@@ -1,6 +1,6 @@
 /** The light or dark theme, from the system or the user's choice. */
 import { computed, effect, signal } from "@preact/signals";
-import { persisted } from "./kept.ts";
+import { persisted } from "./persisted.ts";
 
 export type Theme = "system" | "light" | "dark";
 

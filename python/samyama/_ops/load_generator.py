@@ -50,7 +50,7 @@ Generator = Sequence | Random | Text | TextBytes | int
 class Load(msgspec.Struct, frozen=True, kw_only=True):
     """One load: the statement, the connections, and the duration.
 
-    Each connection keeps ``depth`` requests in flight; with 1 it waits for each answer before it
+    Each connection keeps ``depth`` requests in flight; with 1 it waits for each response before it
     sends the next request.
     """
 
@@ -102,7 +102,7 @@ class Report(msgspec.Struct, frozen=True):
 def run_load(load: Load) -> Report:
     """Run the load until it ends and return its results.
 
-    Raises: ValueError: a value of the load is out of bounds. OSError: an address does not answer.
+    Raises: ValueError: a value of the load is out of bounds. OSError: an address is unreachable.
     """
     document = msgspec.to_builtins(load)
     document["parameters"] = {name: _generator(value) for name, value in load.parameters.items()}

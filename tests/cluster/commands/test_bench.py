@@ -15,7 +15,7 @@ from benchmarks.partitions import (
 )
 from benchmarks.release.disk import sync_floor
 from benchmarks.release.goals import FIGURES
-from benchmarks.release.suite import _judge
+from benchmarks.release.suite import _evaluate
 from benchmarks.release.yardsticks import YARDSTICKS, echo_us, sqlite_read_us
 from click.testing import CliRunner
 
@@ -95,11 +95,11 @@ def test_partitioned_results_match_the_full_result_and_scaling_is_computed(
     tmp_path: Path,
 ) -> None:
     # It raises an error if the results differ.
-    found = measure_partitions(tmp_path, 4_000, partitions=4, rounds=1, told=lambda _: None)
+    found = measure_partitions(tmp_path, 4_000, partitions=4, rounds=1, on_progress=lambda _: None)
     assert found.sales == 4_000
-    assert min(found.whole, found.joined, found.one, found.asking) > 0
+    assert min(found.whole, found.joined, found.single, found.overhead) > 0
     steady = Partitions(
-        sales=4, partitions=4, processors=2, whole=1.0, joined=0.6, one=0.25, asking=0.01
+        sales=4, partitions=4, processors=2, whole=1.0, joined=0.6, single=0.25, overhead=0.01
     )
     assert seconds_on(steady, 4) == pytest.approx(0.25 * 4 / 8 + 0.02)
     assert len(list(chart(steady))) == 1 + len(MACHINES)
@@ -126,10 +126,10 @@ def test_a_ratio_is_the_time_of_one_operation_over_its_yardstick() -> None:
 
 def test_a_slower_program_misses_its_floor_and_a_slower_machine_does_not() -> None:
     enough_per_s = 1.01 * 1e6 / (10 * FIGURES["reads_64x1"].floor)
-    assert _judge("reads_64x1", enough_per_s, {"echo": 10}).reached
-    assert not _judge("reads_64x1", enough_per_s * 0.98, {"echo": 10}).reached
-    assert _judge("reads_64x1", enough_per_s / 4, {"echo": 40}).reached
-    assert not _judge("reads_64x1", 0, {"echo": 10}).reached
+    assert _evaluate("reads_64x1", enough_per_s, {"echo": 10}).reached
+    assert not _evaluate("reads_64x1", enough_per_s * 0.98, {"echo": 10}).reached
+    assert _evaluate("reads_64x1", enough_per_s / 4, {"echo": 40}).reached
+    assert not _evaluate("reads_64x1", 0, {"echo": 10}).reached
 
 
 def test_yardsticks_are_in_microseconds() -> None:

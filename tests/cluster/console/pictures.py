@@ -71,7 +71,7 @@ def failures(console: Console, cluster: Cluster) -> Iterator[str]:
         page.get_by_role("heading", name="Needs attention").wait_for()
         yield "one-down"
     second.kill()
-    page.get_by_role("heading", name="Unhealthy").wait_for()
+    page.get_by_role("heading", name="Action required").wait_for()
     yield "two-down"
 
 

@@ -279,7 +279,7 @@ def test_the_cluster_page_shows_a_failover(cluster: Cluster, console: Console) -
 
     leader = wait_until("the page to show the leader", shown_leader, 60)
     leader.kill()
-    expect(page.get_by_label(f"Node {leader.id}", exact=True)).to_contain_text("is unreachable")
+    expect(page.get_by_label(f"Node {leader.id}", exact=True)).to_contain_text("unreachable")
     cluster.wait_for_leader(other_than=leader.id)
     wait_until("the page to show the next leader", shown_leader, 60)
     expect(page.get_by_role("heading", name="Needs attention")).to_be_visible()

@@ -12,9 +12,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import msgspec
-from tests.embedded.differential.answers import ENDED, Answer, GraphForm, graph_form
 from tests.embedded.differential.canonical import from_engine
 from tests.embedded.differential.compare import compare
+from tests.embedded.differential.results import LIMIT_ERRORS, GraphForm, QueryResult, graph_form
 from tests.support.generators.graphs import GraphSpec
 from tests.support.generators.queries import Query
 
@@ -84,7 +84,7 @@ class Race:
 class _ReadingTransaction:
     query: Query
     transaction: samyama.Transaction
-    before: Answer
+    before: QueryResult
 
 
 @dataclass
@@ -155,7 +155,7 @@ class IsolationHarness:
         try:
             before = self._result(transaction, query)
         except Inconclusive:
-            before = Answer(error=("", "", ""))
+            before = QueryResult(error=("", "", ""))
         if before.error is not None:
             transaction.rollback()
             return None
@@ -174,7 +174,7 @@ class IsolationHarness:
             self.counts[f"(write: {error.code.rpartition('.')[2]})"] += 1
 
     def _resume(
-        self, case: StaleReadCase, reader: _ReadingTransaction, after: Answer
+        self, case: StaleReadCase, reader: _ReadingTransaction, after: QueryResult
     ) -> tuple[IsolationViolation | None, bool]:
         before, query = reader.before, case.read
         changed = _differ(query, before, after)
@@ -193,7 +193,7 @@ class IsolationHarness:
 
     def _end(
         self, case: StaleReadCase, reader: _ReadingTransaction
-    ) -> tuple[str | None, Answer | None]:
+    ) -> tuple[str | None, QueryResult | None]:
         """Return the rejection code and the result of the repeated read."""
         again = None
         transaction = reader.transaction
@@ -206,12 +206,12 @@ class IsolationHarness:
             if case.ending != "again":
                 transaction.commit()
         except SamyamaError as error:
-            if error.code in ENDED:
+            if error.code in LIMIT_ERRORS:
                 raise Inconclusive from None
             return error.code, again
         return None, again
 
-    def _result(self, source: Any, query: Query) -> Answer:
+    def _result(self, source: Any, query: Query) -> QueryResult:
         """An error has its code as its message."""
         try:
             result = (
@@ -225,10 +225,10 @@ class IsolationHarness:
                 if len(rows) > ROWS_MAX:
                     raise Inconclusive
         except SamyamaError as error:
-            if error.code in ENDED:
+            if error.code in LIMIT_ERRORS:
                 raise Inconclusive from None
-            return Answer(error=(error.code, "", ""), message=error.code)
-        return Answer(columns, rows)
+            return QueryResult(error=(error.code, "", ""), message=error.code)
+        return QueryResult(columns, rows)
 
     # ------------------------------------------------------------------------------------------------- write skew
 
@@ -357,13 +357,13 @@ class _Writer:
         self.is_active = False
 
 
-def _differ(query: Query, first: Answer, other: Answer) -> bool:
+def _differ(query: Query, first: QueryResult, other: QueryResult) -> bool:
     if first.error is not None or other.error is not None:
         return first.error != other.error
     return compare(query, first, other) is not None
 
 
-def _format(result: Answer) -> str:
+def _format(result: QueryResult) -> str:
     text = str(result.error or sorted(result.rows, key=repr))
     return text if len(text) < 400 else text[:400] + " ..."
 

@@ -16,13 +16,13 @@ from pathlib import Path
 from typing import TypeVar
 
 import click
-from tests.embedded.against_neo4j import matrix, random_queries, stories
-from tests.embedded.against_neo4j.answers import EXPRESSIONS, read_answers, write_answers
+from tests.embedded.against_neo4j import feature_scripts, matrix, random_queries
+from tests.embedded.against_neo4j.answers import EXPRESSIONS, read_results, write_results
 from tests.embedded.against_neo4j.bench import ComparedServer
 from tests.embedded.against_neo4j.cases import case_files
 from tests.embedded.against_neo4j.forms import Form, all_forms
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
-from tests.embedded.against_neo4j.neo4j import CURRENT, LTS, Neo4j, NotThere
+from tests.embedded.against_neo4j.neo4j import CURRENT, LTS, Neo4j, Neo4jUnavailable
 from tests.embedded.against_neo4j.report import DifferenceReport
 from tests.embedded.against_neo4j.sides import Combination, Side, empty, prepare
 from tests.embedded.features.scripts import SETTINGS, load_all
@@ -34,9 +34,9 @@ from samyama.testing.bolt import BoltConnection
 
 #: Client threads, to keep both databases busy while Python compares.
 JOBS = 2
-Asked = dict[Combination, str]
+Comparison = dict[Combination, str]
 Task, Sides, Result = TypeVar("Task"), TypeVar("Sides"), TypeVar("Result")
-PARTS = ("expressions", "queries", "queries25", "stories", "cases")
+PARTS = ("expressions", "queries", "queries25", "scripts", "cases")
 _CLUSTER = {
     "load": {"csv_directory": SETTINGS.load.csv_directory},
     "procedures": {"file": SETTINGS.procedures.file},
@@ -44,7 +44,9 @@ _CLUSTER = {
 
 
 @click.command()
-@click.option("--part", "parts", multiple=True, type=click.Choice(PARTS), help="Run only these parts.")
+@click.option(
+    "--part", "parts", multiple=True, type=click.Choice(PARTS), help="Run only these parts."
+)
 @click.option("--only", default="*", help="Expressions or files of cases: 'abs*', '*/apoc_*'.")
 @click.option("--queries", default=5_000, help="Number of random queries.")
 @click.option("--seed", default=1, help="Seed for the query generator.")
@@ -69,7 +71,7 @@ def main(
         def neo4j(version: str) -> str:
             try:
                 return address or stack.enter_context(Neo4j(version=version)).address
-            except NotThere as error:
+            except Neo4jUnavailable as error:
                 click.echo(str(error), err=True)
                 sys.exit(2)
 
@@ -81,8 +83,8 @@ def main(
             compare_queries(seed, queries, ours, neo4j(LTS), report, 5)
         if "queries25" in parts:
             compare_queries(seed, queries, ours, neo4j(CURRENT), report, 25)
-        if "stories" in parts:
-            compare_stories(ours, neo4j(LTS), report)
+        if "scripts" in parts:
+            compare_scripts(ours, neo4j(LTS), report)
         if "cases" in parts:
             compare_cases(only, ours, neo4j, report, keep=keep)
     report.show(whole=set(parts) == set(PARTS) and only == "*")
@@ -96,24 +98,24 @@ def compare_expressions(
     forms: list[Form], ours: str, theirs: str, report: DifferenceReport, *, keep: bool
 ) -> None:
     every = all_forms()
-    kept = read_answers(EXPRESSIONS.read_text("utf-8"), every)
+    recorded = read_results(EXPRESSIONS.read_text("utf-8"), every)
     prepare(ours)
     prepare(theirs)
 
-    def ask(form: Form, sides: tuple[Side, Side]) -> tuple[Form, Asked, Asked]:
+    def run_query(form: Form, sides: tuple[Side, Side]) -> tuple[Form, Comparison, Comparison]:
         samyama, neo4j = sides
-        expected = kept[form.text]
-        combinations = matrix.worth_asking(form, {} if keep else expected)
-        answers = samyama.answers(form.text, combinations, expected)
-        return form, answers, neo4j.answers(form.text, combinations, expected or answers)
+        expected = recorded[form.text]
+        combinations = matrix.informative_combinations(form, {} if keep else expected)
+        results = samyama.results(form.text, combinations, expected)
+        return form, results, neo4j.results(form.text, combinations, expected or results)
 
-    for form, answers, right in _side_by_side(ask, forms, lambda: (Side(ours), Side(theirs))):
-        kept[form.text] = right
-        found = list(matrix.differences(form, answers, right, report.known))
-        report.add("combinations", len(answers), found)
+    for form, results, right in _side_by_side(run_query, forms, lambda: (Side(ours), Side(theirs))):
+        recorded[form.text] = right
+        found = list(matrix.differences(form, results, right, report.known))
+        report.add("combinations", len(results), found)
     if keep:
-        every = [form for form in every if kept[form.text]]
-        EXPRESSIONS.write_text(write_answers(every, kept), "utf-8")
+        every = [form for form in every if recorded[form.text]]
+        EXPRESSIONS.write_text(write_results(every, recorded), "utf-8")
 
 
 def compare_queries(
@@ -123,7 +125,7 @@ def compare_queries(
     empty(ours)
     empty(theirs)
 
-    def ask(
+    def run_query(
         graph: int, benches: tuple[ComparedServer, ComparedServer]
     ) -> tuple[int, list[Difference]]:
         if report.compared[kind] >= count:
@@ -137,7 +139,7 @@ def compare_queries(
     def connect() -> tuple[ComparedServer, ComparedServer]:
         return ComparedServer(ours, alone=turns), ComparedServer(theirs, alone=nullcontext())
 
-    for compared, found in _side_by_side(ask, graphs, connect):
+    for compared, found in _side_by_side(run_query, graphs, connect):
         report.add(kind, compared, found)
 
 
@@ -156,19 +158,21 @@ def _side_by_side(
         yield from pool.map(run, tasks)
 
 
-def compare_stories(ours: str, theirs: str, report: DifferenceReport) -> None:
+def compare_scripts(ours: str, theirs: str, report: DifferenceReport) -> None:
     samyama, neo4j = (BoltConnection(address, timeout_s=120) for address in (ours, theirs))
     for script in load_all():
-        for difference in stories.compare(script, samyama, neo4j, report.known):
+        for difference in feature_scripts.compare(script, samyama, neo4j, report.known):
             report.add("feature script statements", 1, [difference] if difference else [])
 
 
 def compare_cases(
     only: str, ours: str, neo4j: Callable[[str], str], report: DifferenceReport, *, keep: bool
 ) -> None:
-    for file in (one for one in case_files() if fnmatch.fnmatchcase(str(one), only)):
+    for file in (
+        case_file for case_file in case_files() if fnmatch.fnmatchcase(str(case_file), only)
+    ):
         with BoltConnection(neo4j(LTS if file.cypher == 5 else CURRENT), timeout_s=120) as theirs:
-            file.ask_neo4j(theirs)
+            file.record_neo4j(theirs)
         if keep:
             file.write()
         with BoltConnection(ours, timeout_s=120) as samyama:

@@ -13,28 +13,28 @@ from pathlib import Path
 from tests.embedded.against_neo4j.forms import Form
 from tests.embedded.against_neo4j.sides import Combination
 
-__all__ = ["EXPRESSIONS", "Answers", "read_answers", "write_answers"]
+__all__ = ["EXPRESSIONS", "Results", "read_results", "write_results"]
 
 EXPRESSIONS = Path(__file__).parent / "answers" / "expressions.txt"
-Answers = dict[str, dict[Combination, str]]
+Results = dict[str, dict[Combination, str]]
 
 
 def _header(form: Form) -> str:
     return f"# {form.text} {zlib.crc32(repr(form.places).encode()):08x}"
 
 
-def write_answers(forms: Iterable[Form], answers: Mapping[str, Mapping[Combination, str]]) -> str:
+def write_results(forms: Iterable[Form], results: Mapping[str, Mapping[Combination, str]]) -> str:
     lines = []
     for form in forms:
         numbers: dict[str, list[int]] = {}
         for number, combination in enumerate(form.combinations()):
-            numbers.setdefault(answers[form.text][combination], []).append(number)
+            numbers.setdefault(results[form.text][combination], []).append(number)
         lines.append(_header(form))
-        lines += [f"{answer}\t{_ranges(found)}" for answer, found in numbers.items()]
+        lines += [f"{result}\t{_ranges(found)}" for result, found in numbers.items()]
     return "".join(f"{line}\n" for line in lines)
 
 
-def read_answers(text: str, forms: Iterable[Form]) -> Answers:
+def read_results(text: str, forms: Iterable[Form]) -> Results:
     """Return the results of the expressions whose argument values are unchanged."""
     by_header: dict[str, list[str]] = {}
     for line in text.splitlines():
@@ -42,12 +42,12 @@ def read_answers(text: str, forms: Iterable[Form]) -> Answers:
             lines = by_header.setdefault(line, [])
         else:
             lines.append(line)
-    found: Answers = {}
+    found: Results = {}
     for form in forms:
         combinations = list(form.combinations())
         found[form.text] = {
-            combinations[number]: answer
-            for answer, _, numbers in (
+            combinations[number]: result
+            for result, _, numbers in (
                 line.partition("\t") for line in by_header.get(_header(form), [])
             )
             for number in _numbers(numbers)

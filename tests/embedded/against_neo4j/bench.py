@@ -9,8 +9,8 @@ from typing import Any
 from zoneinfo import ZoneInfo
 
 from tests.embedded.against_neo4j.sides import error_text
-from tests.embedded.differential.answers import Answer, StepLimitExceeded, graph_form
 from tests.embedded.differential.canonical import Canonical
+from tests.embedded.differential.results import QueryResult, StepLimitExceeded, graph_form
 
 from samyama.testing.bolt import BoltConnection, BoltFailure, Structure
 
@@ -38,15 +38,15 @@ class ComparedServer:
         #: Creates the graph and returns the ids.
         self.create = ""
 
-    def ask(self, text: str, *, writes: bool) -> Answer:
+    def run_query(self, text: str, *, writes: bool) -> QueryResult:
         """Run a query. With ``writes``, also capture the resulting graph.
 
         Raises: TooSlow: a limit was reached.
         """
         with self._alone:
-            return self._ask(text, writes=writes)
+            return self._run_query(text, writes=writes)
 
-    def _ask(self, text: str, *, writes: bool) -> Answer:
+    def _run_query(self, text: str, *, writes: bool) -> QueryResult:
         self.connection.begin(tx_timeout=TIMEOUT_MS)
         try:
             nodes, relationships = self.connection.run(self.create).rows[0]
@@ -58,19 +58,19 @@ class ComparedServer:
             if len(reply.rows) > ROWS_MAX:
                 raise StepLimitExceeded
             rows = [tuple(canonical(value, self.numbers) for value in row) for row in reply.rows]
-            answer = Answer(reply.fields, rows, counters=_counters(reply.summary))
+            result = QueryResult(reply.fields, rows, counters=_counters(reply.summary))
             if writes:
-                self._look_at_graph(answer)
-            return answer
+                self._look_at_graph(result)
+            return result
         except BoltFailure as failure:
             if failure.code.endswith(_LIMITS):
                 raise StepLimitExceeded from None
-            return Answer(error=(error_text(failure), "", ""), message=failure.message)
+            return QueryResult(error=(error_text(failure), "", ""), message=failure.message)
         finally:
             # After a failure there is no transaction to roll back; this one ends it in any case.
             self.connection.reset()
 
-    def _look_at_graph(self, answer: Answer) -> None:
+    def _look_at_graph(self, result: QueryResult) -> None:
         """Add the graph's state to the result.
 
         Neo4j rejects a dangling relationship only at commit. This transaction never commits, so check here.
@@ -79,9 +79,9 @@ class ComparedServer:
         forms = {node.fields[0]: canonical(node, self.numbers) for node in nodes}
         relationships = self.connection.run(_ALL_RELATIONSHIPS).rows
         if any(start not in forms or end not in forms for _, start, end in relationships):
-            answer.error = ("error ConstraintValidationFailed", "", "")
+            result.error = ("error ConstraintValidationFailed", "", "")
             return
-        answer.graph = graph_form(
+        result.graph = graph_form(
             forms, [(start, end, canonical(r, self.numbers)) for r, start, end in relationships]
         )
 

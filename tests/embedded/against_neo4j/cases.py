@@ -13,10 +13,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from tests.embedded.against_neo4j.feature_scripts import empty_with_schema
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.matrix import alike
 from tests.embedded.against_neo4j.sides import error_text
-from tests.embedded.against_neo4j.stories import empty_with_schema
 from tests.embedded.against_neo4j.wire import text_of
 
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -31,7 +31,7 @@ INDENT = "    "
 class Case:
     #: A statement, a comment or a blank line.
     line: str
-    answer: list[str] = field(default_factory=list)
+    result: list[str] = field(default_factory=list)
 
     @property
     def is_statement(self) -> bool:
@@ -45,26 +45,28 @@ class CaseFile:
         self.cypher = int(path.parent.name.removeprefix("cypher"))
         for line in path.read_text("utf-8").removesuffix("\n").split("\n"):
             if line.startswith(INDENT):
-                self.cases[-1].answer.append(line.removeprefix(INDENT))
+                self.cases[-1].result.append(line.removeprefix(INDENT))
             else:
                 self.cases.append(Case(line))
 
     def __str__(self) -> str:
         return f"{self.path.parent.name}/{self.path.name}"
 
-    def _answers(self, connection: BoltConnection) -> Iterator[tuple[Case, list[str]]]:
+    def _results(self, connection: BoltConnection) -> Iterator[tuple[Case, list[str]]]:
         empty_with_schema(connection)
         for case in self.cases:
             if case.is_statement:
-                yield case, _answer(connection, case.line, self.cypher)
+                yield case, _result(connection, case.line, self.cypher)
 
-    def ask_neo4j(self, neo4j: BoltConnection) -> None:
-        for case, answer in self._answers(neo4j):
-            case.answer = answer
+    def record_neo4j(self, neo4j: BoltConnection) -> None:
+        for case, result in self._results(neo4j):
+            case.result = result
 
     def write(self) -> None:
         lines = (
-            line for one in self.cases for line in [one.line, *(INDENT + row for row in one.answer)]
+            line
+            for case in self.cases
+            for line in [case.line, *(INDENT + row for row in case.result)]
         )
         self.path.write_text("".join(f"{line}\n" for line in lines), "utf-8")
 
@@ -72,8 +74,8 @@ class CaseFile:
         self, samyama: BoltConnection, known: KnownDifferences
     ) -> Iterator[Difference | None]:
         """Yield the difference for each statement, or None."""
-        for case, answer in self._answers(samyama):
-            ours, theirs, place = "\n".join(answer), "\n".join(case.answer), f"{self} {case.line}"
+        for case, result in self._results(samyama):
+            ours, theirs, place = "\n".join(result), "\n".join(case.result), f"{self} {case.line}"
             yield (
                 None
                 if alike(ours, theirs)
@@ -85,7 +87,7 @@ def case_files() -> list[CaseFile]:
     return [CaseFile(path) for path in sorted(CASES.glob("*/*.txt"))]
 
 
-def _answer(connection: BoltConnection, line: str, cypher: int) -> list[str]:
+def _result(connection: BoltConnection, line: str, cypher: int) -> list[str]:
     """Return the columns, the rows and the summary. The order of the rows counts only with ORDER BY."""
     is_expression = line.startswith("? ")
     statement = f"RETURN {line[2:]} AS answer" if is_expression else line

@@ -1,4 +1,4 @@
-"""A template forevery function and operator, and the values to try for each argument.
+"""A template for every function and operator, and the values to try for each argument.
 
 A placeholder is written as a parameter: ``left($a, $b)``. A template that begins with CREATE is a whole statement.
 """
@@ -61,12 +61,12 @@ class Form:
 
     def combinations(self) -> Iterator[tuple[str, ...]]:
         """For two untyped arguments: all pairs within a type, and each value with the first of every other type."""
-        for one in itertools.product(*self.places):
-            if self.places != (VALUES, VALUES) or _is_telling(*one):
-                yield one
+        for combination in itertools.product(*self.places):
+            if self.places != (VALUES, VALUES) or _is_informative(*combination):
+                yield combination
 
 
-def _is_telling(a: str, b: str) -> bool:
+def _is_informative(a: str, b: str) -> bool:
     return a in REPRESENTATIVES or b in REPRESENTATIVES or TYPES[a] == TYPES[b]
 
 
@@ -137,7 +137,7 @@ def _calls(function: Function) -> Iterator[Form]:
     most = _ARGUMENTS_MAX.get(function.name, function.most or 2)
     for count in range(function.least, most + 1):
         places = ", ".join(f"${letter}" for letter in "abcd"[:count])
-        wanted = [_tried(argument, count) for argument in function.arguments[:count]]
+        wanted = [_sample_values(argument, count) for argument in function.arguments[:count]]
         if function.most is None:
             wanted = [VALUES] * count
         yield Form(f"{function.name}({places})", tuple(wanted))
@@ -149,7 +149,7 @@ def _in_upper_case(function: Function, call: Form) -> Form:
     return Form(text, tuple(values[1::7] for values in call.places))
 
 
-def _tried(argument: Argument, count: int) -> tuple[str, ...]:
+def _sample_values(argument: Argument, count: int) -> tuple[str, ...]:
     """All values of the accepted types and one of every other type; fewer if there are many arguments."""
     if argument.wanted == ANY or count == 1:
         return VALUES

@@ -86,10 +86,10 @@ class _DifferentValue(msgspec.Struct, forbid_unknown_fields=True):
     def __post_init__(self) -> None:
         if sum(map(bool, (self.tck, self.unspecified, self.neo4j_bug))) != 1:
             raise ValueError("give exactly one of `tck`, `unspecified` and `neo4j_bug`")
-        for statement, *answers in self.cases:
+        for statement, *results in self.cases:
             may_omit = self.unspecified and re.match(r"\w+\.md ", statement)
-            if len(answers) != 2 and (answers or not may_omit):
-                raise ValueError(f"give both answers of `{statement}`")
+            if len(results) != 2 and (results or not may_omit):
+                raise ValueError(f"give both results of `{statement}`")
 
     def matches(self, statement: str, ours: str, theirs: str) -> bool:
         both_succeed = not (_is_error(ours) or _is_error(theirs))
@@ -132,8 +132,8 @@ class KnownDifferences:
         return [name for section in sections for name in section if not self.used[name]]
 
 
-def _is_error(answer: str) -> bool:
-    return re.match("error [A-Z]", answer) is not None
+def _is_error(result: str) -> bool:
+    return re.match("error [A-Z]", result) is not None
 
 
 def _matches(patterns: tuple[str, ...], text: str) -> bool:

@@ -11,7 +11,7 @@ from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.sides import Combination
 from tests.embedded.against_neo4j.values import TYPES
 
-__all__ = ["alike", "differences", "worth_asking", "written"]
+__all__ = ["alike", "differences", "informative_combinations", "written"]
 
 _FLOAT = re.compile(r"-?\d+\.\d+(?:e[+-]?\d+)?")
 
@@ -28,16 +28,18 @@ def _type_of(value: str) -> str:
     return TYPES.get(value) or ("STRING" if value.startswith("'") else "MAP")
 
 
-def worth_asking(form: Form, kept: Mapping[Combination, str]) -> list[Combination]:
+def informative_combinations(form: Form, recorded: Mapping[Combination, str]) -> list[Combination]:
     """All combinations, but only one per type signature among those that Neo4j rejects for the same reason.
 
     A failure ends its transaction, so these cases are much slower and less informative.
     """
     found: dict[object, Combination] = {}
-    for one in form.combinations():
-        answer = kept.get(one, "")
-        types = tuple(TYPES.get(value, value) for value in one)
-        found.setdefault((answer, types) if answer.startswith("error") else one, one)
+    for combination in form.combinations():
+        result = recorded.get(combination, "")
+        types = tuple(TYPES.get(value, value) for value in combination)
+        found.setdefault(
+            (result, types) if result.startswith("error") else combination, combination
+        )
     return list(found.values())
 
 
@@ -57,10 +59,10 @@ def differences(
     theirs: Mapping[Combination, str],
     known: KnownDifferences,
 ) -> Iterator[Difference]:
-    for combination, answer in ours.items():
+    for combination, result in ours.items():
         right = theirs[combination]
-        if not alike(answer, right):
+        if not alike(result, right):
             statement = written(form, combination)
             typed = written(form, combination, typed=True)
-            excuse = known.excuse((statement, typed), answer, right)
-            yield Difference(statement, typed, answer, right, excuse)
+            excuse = known.excuse((statement, typed), result, right)
+            yield Difference(statement, typed, result, right, excuse)

@@ -14,7 +14,7 @@ from tests.support.paths import ROOT
 
 from samyama.testing.ports import PortBlock
 
-__all__ = ["CURRENT", "LTS", "Neo4j", "NotThere", "bulk_import"]
+__all__ = ["CURRENT", "LTS", "Neo4j", "Neo4jUnavailable", "bulk_import"]
 
 HERE = Path(__file__).parent
 #: Not committed; ``make clean`` removes it.
@@ -37,7 +37,7 @@ _OPENS = (
 )
 
 
-class NotThere(Exception):
+class Neo4jUnavailable(Exception):
     """Neo4j cannot be run here; the message says what is missing."""
 
 
@@ -113,7 +113,7 @@ def bulk_import(home: Path, arguments: Sequence[str], version: str = CURRENT) ->
         check=False,
     )
     if done.returncode != 0:
-        raise NotThere(f"Neo4j's import failed:\n{done.stdout[-2000:]}{done.stderr}")
+        raise Neo4jUnavailable(f"Neo4j's import failed:\n{done.stdout[-2000:]}{done.stderr}")
 
 
 def _jdk(release_min: int) -> Path:
@@ -125,12 +125,14 @@ def _jdk(release_min: int) -> Path:
             found = re.search(r'JAVA_VERSION="(\d+)', (home / "release").read_text())
             if found and int(found[1]) >= release_min:
                 return home / "bin"
-    raise NotThere(f"Install a JDK of version {release_min} or newer, and set JAVA_HOME to it")
+    raise Neo4jUnavailable(
+        f"Install a JDK of version {release_min} or newer, and set JAVA_HOME to it"
+    )
 
 
 def _java(options: Sequence[str], version: str, *, has_gds: bool = False) -> list[str]:
     if shutil.which("mvn") is None:
-        raise NotThere("`mvn` is missing: install Maven")
+        raise Neo4jUnavailable("`mvn` is missing: install Maven")
     jdk, libraries = _jdk(_JAVA_MIN[version]), _fetched(version)
     classes = _compiled(libraries, jdk)
     plugins = libraries.parent / "plugins"
@@ -159,7 +161,7 @@ def _start(java: list[str], data: Path, port: int) -> subprocess.Popen[str]:
             Path(log.name).unlink()
             return process
     process.wait()
-    raise NotThere(f"Neo4j exited during startup: see {log.name}")
+    raise Neo4jUnavailable(f"Neo4j exited during startup: see {log.name}")
 
 
 def _fetched(version: str) -> Path:
@@ -175,7 +177,7 @@ def _fetched(version: str) -> Path:
             [*command, f"-Dneo4j.version={version}", f"-DoutputDirectory={libraries}"], check=False
         )
         if done.returncode != 0:
-            raise NotThere("Maven could not fetch Neo4j: it needs Maven Central")
+            raise Neo4jUnavailable("Maven could not fetch Neo4j: it needs Maven Central")
         (target / "plugins").mkdir()
         for jar in libraries.glob("apoc-*.jar"):
             jar.rename(target / "plugins" / jar.name)
@@ -192,7 +194,7 @@ def _fetched_gds() -> Path:
         (target / "plugins").mkdir(parents=True)
         command = ["mvn", "--quiet", "--batch-mode", "-f", str(pom), "dependency:copy-dependencies"]
         if subprocess.run([*command, f"-DoutputDirectory={target}/lib"], check=False).returncode:
-            raise NotThere("Maven could not fetch GDS: it needs Maven Central")
+            raise Neo4jUnavailable("Maven could not fetch GDS: it needs Maven Central")
         for jar in [*target.glob("lib/proc-*.jar"), *target.glob("lib/alpha-proc-*.jar")]:
             (target / "plugins" / jar.name).symlink_to(jar)
         stamp.write_bytes(pom.read_bytes())

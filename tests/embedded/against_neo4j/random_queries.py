@@ -8,9 +8,9 @@ from collections import Counter
 from tests.embedded.against_neo4j.bench import ComparedServer
 from tests.embedded.against_neo4j.dialect import rewritten
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
-from tests.embedded.differential.answers import Answer, StepLimitExceeded
 from tests.embedded.differential.compare import compare
 from tests.embedded.differential.render import table
+from tests.embedded.differential.results import QueryResult, StepLimitExceeded
 from tests.support.generators.choices import Choices, Seeded
 from tests.support.generators.cypher25 import generate_cypher25
 from tests.support.generators.graphs import generate_graph
@@ -91,11 +91,11 @@ def _difference(
 
     Raises: TooSlow: a limit was reached, so the check is inconclusive.
     """
-    theirs = neo4j.ask(query.text, writes=query.writes)
+    theirs = neo4j.run_query(query.text, writes=query.writes)
     while (text := rewritten(query.text, theirs.message)) is not None:
         query = dataclasses.replace(query, clauses=[text])
-        theirs = neo4j.ask(text, writes=query.writes)
-    ours = samyama.ask(query.text, writes=query.writes)
+        theirs = neo4j.run_query(text, writes=query.writes)
+    ours = samyama.run_query(query.text, writes=query.writes)
     if ours.error is not None or theirs.error is not None:
         # Which error occurs may depend on the unspecified row order.
         what = None if query.risky or ours.error == theirs.error else "error"
@@ -105,13 +105,13 @@ def _difference(
     return None if what is None else (what, _shown(ours, theirs), _shown(theirs, ours))
 
 
-def _shown(answer: Answer, other: Answer) -> str:
+def _shown(result: QueryResult, other: QueryResult) -> str:
     """The error, or the counters and the rows that differ from the other result."""
-    if answer.error is not None:
-        return f"{answer.error[0]}: {answer.message}"
-    own = list((Counter(answer.rows) - Counter(other.rows)).elements())
+    if result.error is not None:
+        return f"{result.error[0]}: {result.message}"
+    own = list((Counter(result.rows) - Counter(other.rows)).elements())
     # If the rows differ only in their order, all of them are shown.
-    if own or answer.counters != other.counters:
-        answer = dataclasses.replace(answer, rows=own)
-    counters = (f"{name}: {count}" for name, count in sorted(answer.counters.items()))
-    return table(answer) + " ".join(counters)
+    if own or result.counters != other.counters:
+        result = dataclasses.replace(result, rows=own)
+    counters = (f"{name}: {count}" for name, count in sorted(result.counters.items()))
+    return table(result) + " ".join(counters)

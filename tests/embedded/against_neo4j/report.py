@@ -29,12 +29,12 @@ class DifferenceReport:
         """Shows the first difference of each kind."""
         self.compared[part] += compared
         self.differences += differences
-        for one in differences:
-            if one.excuse is None:
-                kind = _kind(one)
+        for difference in differences:
+            if difference.excuse is None:
+                kind = _kind(difference)
                 self.kinds[kind] += 1
                 if self.kinds[kind] == 1:
-                    _show(one)
+                    _show(difference)
         if time.monotonic() - self._shown >= PROGRESS_S:
             self._shown = time.monotonic()
             click.echo(self.line())
@@ -45,7 +45,7 @@ class DifferenceReport:
 
     @property
     def unexplained(self) -> list[Difference]:
-        return [one for one in self.differences if one.excuse is None]
+        return [difference for difference in self.differences if difference.excuse is None]
 
     def line(self) -> str:
         parts = ", ".join(f"{count:,} {part}" for part, count in self.compared.items())
@@ -70,23 +70,27 @@ class DifferenceReport:
             "known": dict(self.known.used),
             "known_but_gone": self.known.unused,
             "found": [
-                {"statement": one.statement, "here": one.ours, "neo4j": one.theirs}
-                for one in self.unexplained
+                {
+                    "statement": difference.statement,
+                    "here": difference.ours,
+                    "neo4j": difference.theirs,
+                }
+                for difference in self.unexplained
             ],
         }
 
 
-def _kind(one: Difference) -> tuple[str, str, str]:
+def _kind(difference: Difference) -> tuple[str, str, str]:
     """Group differences by their likely cause."""
     ours, theirs = (
-        answer.partition(":")[0] if answer.startswith("error") else "another answer"
-        for answer in (one.ours, one.theirs)
+        result.partition(":")[0] if result.startswith("error") else "another result"
+        for result in (difference.ours, difference.theirs)
     )
-    return one.kind, ours, theirs
+    return difference.kind, ours, theirs
 
 
-def _show(one: Difference) -> None:
-    click.echo(f"\n{one.statement[-SHOWN_CHARACTERS_MAX:]}")
-    for name, answer in (("here", one.ours), ("Neo4j", one.theirs)):
-        lines = answer[:SHOWN_CHARACTERS_MAX].rstrip().replace("\n", "\n         ")
+def _show(difference: Difference) -> None:
+    click.echo(f"\n{difference.statement[-SHOWN_CHARACTERS_MAX:]}")
+    for name, result in (("here", difference.ours), ("Neo4j", difference.theirs)):
+        lines = result[:SHOWN_CHARACTERS_MAX].rstrip().replace("\n", "\n         ")
         click.echo(f"  {name:6} {lines}")

@@ -46,7 +46,7 @@ class Side:
         self.connection = BoltConnection(address, timeout_s=120)
         self._parameters: dict[str, Any] = {}
 
-    def answers(
+    def results(
         self, form: str, combinations: Sequence[Combination], expected: Mapping[Combination, str]
     ) -> dict[Combination, str]:
         """Evaluate an expression for each combination. A failure gives ``error`` and its code.
@@ -55,16 +55,16 @@ class Side:
         """
         found: dict[Combination, str] = {}
         together = []
-        for one in combinations:
-            if expected.get(one, "error").startswith("error"):
-                found |= self._ask(form, [one])
+        for combination in combinations:
+            if expected.get(combination, "error").startswith("error"):
+                found |= self._run_query(form, [combination])
             else:
-                together.append(one)
+                together.append(combination)
         for first in range(0, len(together), BATCH_ROWS_MAX):
-            found |= self._ask(form, together[first : first + BATCH_ROWS_MAX])
+            found |= self._run_query(form, together[first : first + BATCH_ROWS_MAX])
         return found
 
-    def _ask(self, form: str, combinations: Sequence[Combination]) -> dict[Combination, str]:
+    def _run_query(self, form: str, combinations: Sequence[Combination]) -> dict[Combination, str]:
         """Evaluate a batch in one statement, and bisect on failure."""
         text, parameters = self._statement(form, combinations)
         try:
@@ -73,7 +73,9 @@ class Side:
             if len(combinations) == 1:
                 return {combinations[0]: error_text(failure)}
             half = len(combinations) // 2
-            return self._ask(form, combinations[:half]) | self._ask(form, combinations[half:])
+            return self._run_query(form, combinations[:half]) | self._run_query(
+                form, combinations[half:]
+            )
         return {
             combination: text_of(row[0])
             for combination, row in zip(combinations, rows, strict=True)
@@ -83,7 +85,7 @@ class Side:
         self, form: str, combinations: Sequence[Combination]
     ) -> tuple[str, dict[str, Any]]:
         """The values come out of a list of mixed types, so that no type is known before the statement runs."""
-        values = list(dict.fromkeys(value for one in combinations for value in one))
+        values = list(dict.fromkeys(value for combination in combinations for value in combination))
         sent = [1, "a", *(self._parameter(value) for value in values if value not in ENTITIES)]
         places = {value: at for at, value in enumerate(ENTITIES)}
         for value in values:
@@ -92,10 +94,10 @@ class Side:
         named = ", ".join(f"v[row[{at}]] AS {letter}" for at, letter in enumerate(arguments))
         for letter in arguments:
             form = form.replace(f"${letter}", letter)
-        asked = form if form.startswith("CREATE") else f"RETURN {form}"
+        evaluation = form if form.startswith("CREATE") else f"RETURN {form}"
         named = named or "row"
-        text = f"{_ENTITIES} WITH [n, r, p] + $v AS v UNWIND $rows AS row WITH {named} {asked} AS answer"
-        rows = [[places[value] for value in one] for one in combinations]
+        text = f"{_ENTITIES} WITH [n, r, p] + $v AS v UNWIND $rows AS row WITH {named} {evaluation} AS answer"
+        rows = [[places[value] for value in combination] for combination in combinations]
         return text, {"v": sent, "rows": rows}
 
     def _parameter(self, text: str) -> Any:

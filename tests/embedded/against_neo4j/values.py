@@ -1,4 +1,4 @@
-"""Test values of all types, including edge cases, forevery function and operator.
+"""Test values of all types, including edge cases, for every function and operator.
 
 A value is identified by its Cypher expression, so a combination can be pasted into a shell.
 """

@@ -11,12 +11,12 @@ from pathlib import Path
 import click
 from tests.embedded.against_neo4j.neo4j import Neo4j
 from tests.embedded.algorithms.planted import communities, load_planted, modularity, planted
-from tests.embedded.algorithms.questions import Ask, answers, differs, load
+from tests.embedded.algorithms.queries import RunQuery, differs, load, results
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 
-ANSWERS = Path(__file__).with_name("answers.jsonl")
+RECORDED = Path(__file__).with_name("answers.jsonl")
 #: The graph whose results ``test_algorithms.py`` compares without Java.
 KEPT_SEED, KEPT_NODES = 1, 12
 MODULARITY_RATIO_MIN = 0.99
@@ -24,7 +24,7 @@ _UNDIRECTED = "{R: {orientation: 'UNDIRECTED'}}"
 
 
 @contextmanager
-def both_sides() -> Iterator[tuple[Ask, Ask]]:
+def both_sides() -> Iterator[tuple[RunQuery, RunQuery]]:
     """Yield a query function for Samyama and one for GDS."""
     with (
         Cluster(1) as cluster,
@@ -46,34 +46,35 @@ def main(graphs: int, *, keep: bool) -> None:
     compared = wrong = 0
     with both_sides() as sides:
         for seed in range(KEPT_SEED, KEPT_SEED + graphs):
-            for ask in sides:
-                load(ask, seed, KEPT_NODES + 3 * (seed - KEPT_SEED))
-            ours, theirs = (list(answers(ask)) for ask in sides)
+            for run_query in sides:
+                load(run_query, seed, KEPT_NODES + 3 * (seed - KEPT_SEED))
+            ours, theirs = (list(results(run_query)) for run_query in sides)
             if keep and seed == KEPT_SEED:
-                ANSWERS.write_text(
+                RECORDED.write_text(
                     "".join(f"{json.dumps(rows, sort_keys=True)}\n" for _, rows in theirs), "utf-8"
                 )
-            for (statement, one), (_, other) in zip(ours, theirs, strict=True):
+            for (statement, actual), (_, expected) in zip(ours, theirs, strict=True):
                 compared += 1
-                if differs(one, other):
+                if differs(actual, expected):
                     wrong += 1
-                    click.echo(f"graph {seed}: {statement}\n  here {one}\n  GDS  {other}")
-        click.echo(f"{compared} answers on {graphs} graphs, {wrong} differ")
+                    click.echo(f"graph {seed}: {statement}\n  here {actual}\n  GDS  {expected}")
+        click.echo(f"{compared} results on {graphs} graphs, {wrong} differ")
         ratios = [
             ratio for mixing in (0.1, 0.3, 0.5, 0.7) for ratio in _modularity_ratios(sides, mixing)
         ]
     sys.exit(wrong > 0 or min(ratios) < MODULARITY_RATIO_MIN)
 
 
-def _modularity_ratios(sides: tuple[Ask, Ask], mixing: float) -> Iterator[float]:
+def _modularity_ratios(sides: tuple[RunQuery, RunQuery], mixing: float) -> Iterator[float]:
     ends, graph = planted(3_000, 20_000, 1, mixing), f"planted {mixing}"
-    for ask in sides:
-        ask("MATCH (n) DETACH DELETE n", {})
-        load_planted(ask, 3_000, ends)
-        ask(f"CALL gds.graph.project($graph, 'N', {_UNDIRECTED})", {"graph": graph})
+    for run_query in sides:
+        run_query("MATCH (n) DETACH DELETE n", {})
+        load_planted(run_query, 3_000, ends)
+        run_query(f"CALL gds.graph.project($graph, 'N', {_UNDIRECTED})", {"graph": graph})
     for name, configuration in (("louvain", {}), ("leiden", {"randomSeed": 1})):
         ours, theirs = (
-            modularity(ends, communities(ask, name, graph, configuration)) for ask in sides
+            modularity(ends, communities(run_query, name, graph, configuration))
+            for run_query in sides
         )
         click.echo(f"{name}, {mixing:.0%} between groups: modularity {ours:.4f}, GDS {theirs:.4f}")
         yield ours / theirs

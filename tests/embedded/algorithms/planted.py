@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 import numpy as np
-from tests.embedded.algorithms.questions import Ask
+from tests.embedded.algorithms.queries import RunQuery
 
 __all__ = ["communities", "load_planted", "modularity", "planted"]
 
@@ -25,28 +25,32 @@ def planted(nodes: int, relationships: int, seed: int, mixing: float = 0.3) -> l
     return ends
 
 
-def load_planted(ask: Ask, nodes: int, ends: Sequence[Sequence[int]]) -> list[int]:
+def load_planted(run_query: RunQuery, nodes: int, ends: Sequence[Sequence[int]]) -> list[int]:
     """Add the graph, with the label N and the type R. Return the id of each node."""
     ids: list[int] = []
     for first in range(0, nodes, _BATCH_ROWS):
         create = "UNWIND range($first, $last) AS k CREATE (n:N {k: k}) RETURN id(n)"
         ids += [
-            one
-            for [one] in ask(create, {"first": first, "last": min(first + _BATCH_ROWS, nodes) - 1})
+            node_id
+            for [node_id] in run_query(
+                create, {"first": first, "last": min(first + _BATCH_ROWS, nodes) - 1}
+            )
         ]
     connect = """
         UNWIND $ends AS one MATCH (a) WHERE id(a) = one[0] MATCH (b) WHERE id(b) = one[1]
         CREATE (a)-[:R {w: 1.0 + (a.k + b.k) % 10}]->(b)"""
     for first in range(0, len(ends), _BATCH_ROWS):
-        ask(connect, {"ends": [[ids[a], ids[b]] for a, b in ends[first : first + _BATCH_ROWS]]})
+        run_query(
+            connect, {"ends": [[ids[a], ids[b]] for a, b in ends[first : first + _BATCH_ROWS]]}
+        )
     return ids
 
 
 def communities(
-    ask: Ask, name: str, graph: str, configuration: Mapping[str, object]
+    run_query: RunQuery, name: str, graph: str, configuration: Mapping[str, object]
 ) -> dict[int, int]:
     call = f"CALL gds.{name}.stream($graph, $configuration) YIELD nodeId, communityId"
-    rows = ask(
+    rows = run_query(
         f"{call} RETURN gds.util.asNode(nodeId).k, communityId",
         {"graph": graph, "configuration": configuration},
     )

@@ -12,9 +12,9 @@ from typing import Any
 import networkx as nx
 import numpy as np
 import pytest
-from tests.embedded.algorithms.__main__ import ANSWERS, KEPT_NODES, KEPT_SEED
+from tests.embedded.algorithms.__main__ import KEPT_NODES, KEPT_SEED, RECORDED
 from tests.embedded.algorithms.planted import communities, load_planted, modularity, planted
-from tests.embedded.algorithms.questions import Ask, answers, differs, load
+from tests.embedded.algorithms.queries import RunQuery, differs, load, results
 
 import samyama
 from samyama._engine.config.schema import Limits, Settings
@@ -43,7 +43,7 @@ class Written(samyama.Row):
     written: int
 
 
-def asking(db: samyama.Database) -> Ask:
+def query_function(db: samyama.Database) -> RunQuery:
     return lambda query, parameters: db.execute(query, parameters).values()
 
 
@@ -54,19 +54,19 @@ def keys_of(kind: Any) -> dict[str, Any]:
 
 
 @pytest.fixture(scope="module")
-def ask() -> Iterator[Ask]:
+def run_query() -> Iterator[RunQuery]:
     with samyama.open() as db:
-        load_planted(asking(db), NODES, ENDS)
+        load_planted(query_function(db), NODES, ENDS)
         db.execute(PROJECT).consume()
-        yield asking(db)
+        yield query_function(db)
 
 
 def test_results_match_gds() -> None:
     """``make long NAME=against-gds ARGS=--keep`` writes them."""
-    kept = map(json.loads, ANSWERS.read_text("utf-8").splitlines())
+    kept = map(json.loads, RECORDED.read_text("utf-8").splitlines())
     with samyama.open() as db:
-        load(asking(db), KEPT_SEED, KEPT_NODES)
-        for (statement, ours), theirs in zip(answers(asking(db)), kept, strict=True):
+        load(query_function(db), KEPT_SEED, KEPT_NODES)
+        for (statement, ours), theirs in zip(results(query_function(db)), kept, strict=True):
             assert not differs(ours, theirs), statement
 
 
@@ -85,7 +85,7 @@ def test_a_missing_input_is_an_error_and_not_a_score() -> None:
 
 def test_every_mode_of_every_algorithm_runs() -> None:
     with samyama.open() as db:
-        load_planted(asking(db), 4, [[0, 1], [1, 2], [2, 0], [3, 1]])
+        load_planted(query_function(db), 4, [[0, 1], [1, 2], [2, 0], [3, 1]])
         db.execute(PROJECT).consume()
         for number, kind in enumerate(ALGORITHMS):
             for mode in ("stream", "stats", *mode_keys(kind)):
@@ -123,26 +123,26 @@ def test_no_algorithm_fails_without_relationships() -> None:
     [kind for kind in ALGORITHMS if "sourceNode" not in keys_of(kind)],
     ids=lambda kind: kind.NAME,
 )
-def test_a_result_does_not_depend_on_the_threads(ask: Ask, kind: Any) -> None:
+def test_a_result_does_not_depend_on_the_threads(run_query: RunQuery, kind: Any) -> None:
     call = f"CALL gds.{kind.NAME}.stream('g', $keys)"
-    one, many = (
-        ask(call, {"keys": keys_of(kind) | {"concurrency": threads}}) for threads in (1, 8)
+    single, many = (
+        run_query(call, {"keys": keys_of(kind) | {"concurrency": threads}}) for threads in (1, 8)
     )
-    assert one == many
+    assert single == many
 
 
 @pytest.mark.parametrize("name", ["louvain", "leiden"])
-def test_communities_are_as_good_as_those_of_networkx(ask: Ask, name: str) -> None:
+def test_communities_are_as_good_as_those_of_networkx(run_query: RunQuery, name: str) -> None:
     graph = nx.MultiGraph(map(tuple, ENDS))
     graph.add_nodes_from(range(NODES))
-    found = communities(ask, name, "g", KEYS.get(name, {}))
+    found = communities(run_query, name, "g", KEYS.get(name, {}))
     theirs = nx.community.louvain_communities(graph, seed=1)
     best = modularity(ENDS, {node: number for number, nodes in enumerate(theirs) for node in nodes})
     assert modularity(ENDS, found) >= 0.99 * best
-    ((told,),) = ask(
+    ((reported,),) = run_query(
         f"CALL gds.{name}.stats('g', $keys) YIELD modularity", {"keys": KEYS.get(name, {})}
     )
-    assert told == pytest.approx(modularity(ENDS, found))
+    assert reported == pytest.approx(modularity(ENDS, found))
     members = defaultdict(list)
     for node, community in found.items():
         members[community].append(node)
@@ -151,45 +151,49 @@ def test_communities_are_as_good_as_those_of_networkx(ask: Ask, name: str) -> No
     )
 
 
-def test_knn_finds_most_neighbors_and_fast_rp_keeps_groups_together(ask: Ask) -> None:
+def test_knn_finds_most_neighbors_and_fast_rp_keeps_groups_together(run_query: RunQuery) -> None:
     keys = {"embeddingDimension": 32, "randomSeed": 1}
-    embedded = ask("CALL gds.fastRP.stream('g', $keys)", {"keys": keys})
-    ask("CALL gds.fastRP.mutate('g', $keys)", {"keys": keys | {"mutateProperty": "e"}})
+    embedded = run_query("CALL gds.fastRP.stream('g', $keys)", {"keys": keys})
+    run_query("CALL gds.fastRP.mutate('g', $keys)", {"keys": keys | {"mutateProperty": "e"}})
     vectors = np.array([vector for _, vector in embedded])
     vectors /= np.maximum(np.linalg.norm(vectors, axis=1, keepdims=True), 1e-9)
-    pairs = ask("CALL gds.knn.stream('g', {nodeProperties: 'e', topK: 10, randomSeed: 1})", {})
-    sampled = [(one, other) for one, other, _ in pairs if one < 200]
+    pairs = run_query(
+        "CALL gds.knn.stream('g', {nodeProperties: 'e', topK: 10, randomSeed: 1})", {}
+    )
+    sampled = [(node, other) for node, other, _ in pairs if node < 200]
     tenth_best = np.sort(vectors[:200] @ vectors.T)[:, -11]
     assert (
-        np.mean([vectors[one] @ vectors[other] >= tenth_best[one] - 1e-6 for one, other in sampled])
+        np.mean(
+            [vectors[node] @ vectors[other] >= tenth_best[node] - 1e-6 for node, other in sampled]
+        )
         > 0.9
     )
-    group = communities(ask, "louvain", "g", {})
-    assert np.mean([group[one] == group[other] for one, other in sampled]) > 0.4
+    group = communities(run_query, "louvain", "g", {})
+    assert np.mean([group[node] == group[other] for node, other in sampled]) > 0.4
 
 
-def test_personalized_page_rank_needs_no_projection(ask: Ask) -> None:
+def test_personalized_page_rank_needs_no_projection(run_query: RunQuery) -> None:
     keys = {"tolerance": 1e-3, "relationshipWeightProperty": "w"}
     graph = {"relationshipProjection": {"R": {"properties": "w"}}}
     local = "CALL samyama.personalizedPageRank($sources, $keys) YIELD node, score RETURN id(node), score"
     whole = "CALL gds.pageRank.stream($graph, $keys) YIELD nodeId, score WHERE score > 0 RETURN nodeId, score"
     sources = [ENDS[0][0], ENDS[1][0]]
-    found = {row[0]: row[1] for row in ask(local, {"sources": sources, "keys": keys})}
-    expected = ask(whole, {"graph": graph, "keys": keys | {"sourceNodes": sources}})
+    found = {row[0]: row[1] for row in run_query(local, {"sources": sources, "keys": keys})}
+    expected = run_query(whole, {"graph": graph, "keys": keys | {"sourceNodes": sources}})
     assert found == pytest.approx({row[0]: row[1] for row in expected})
     assert len(sources) < len(found) < NODES / 4
 
 
-def test_path_nodes_are_real_graph_nodes(ask: Ask) -> None:
+def test_path_nodes_are_real_graph_nodes(run_query: RunQuery) -> None:
     query = """
         CALL gds.bfs.stream('g', {sourceNode: $source, maxDepth: 1}) YIELD nodeIds, path
         RETURN size(nodeIds), COUNT { MATCH (n) WHERE n IN nodes(path) }"""
-    ((visited, matched),) = ask(query, {"source": ENDS[0][0]})
+    ((visited, matched),) = run_query(query, {"source": ENDS[0][0]})
     assert visited == matched > 1
     query = """
         CALL gds.bfs.stream('g', {sourceNode: $source, maxDepth: 1}) YIELD path
         WITH path, relationships(path)[0] AS first RETURN [startNode(first), endNode(first)] = nodes(path)[..2]"""
-    assert ask(query, {"source": ENDS[0][0]}) == [[True]]
+    assert run_query(query, {"source": ENDS[0][0]}) == [[True]]
 
 
 def test_the_relationships_of_paths_are_equal_only_if_their_steps_are() -> None:
@@ -204,7 +208,7 @@ def test_the_relationships_of_paths_are_equal_only_if_their_steps_are() -> None:
         assert db.execute(query).values() == [[1.0, 1], [50.0, 2], [1.0, 3]]
 
 
-def test_tiny_weights_are_refused_and_a_projected_property_can_be_summed() -> None:
+def test_tiny_weights_are_rejected_and_a_projected_property_can_be_summed() -> None:
     with samyama.open() as db:
         db.execute("CREATE (:P {n: 1})-[:R {w: 5e-324}]->(:P {n: 2})")
         db.execute(
@@ -219,10 +223,10 @@ def test_tiny_weights_are_refused_and_a_projected_property_can_be_summed() -> No
                 ).consume()
 
 
-def test_estimates_take_more_relationships_than_32_bits_can_count(ask: Ask) -> None:
+def test_estimates_take_more_relationships_than_32_bits_can_count(run_query: RunQuery) -> None:
     size = {"nodeCount": 1_000, "relationshipCount": 2**33}
     for call in ("wcc.stream.estimate($size)", "graph.project.estimate('*', '*', $size)"):
-        assert ask(f"CALL gds.{call} YIELD relationshipCount", {"size": size}) == [[2**33]]
+        assert run_query(f"CALL gds.{call} YIELD relationshipCount", {"size": size}) == [[2**33]]
 
 
 @pytest.mark.parametrize(
@@ -288,7 +292,7 @@ def test_a_write_skips_nodes_that_were_not_committed_when_it_began(call: str) ->
 
 def test_a_write_skips_deleted_nodes() -> None:
     with samyama.open() as db:
-        load_planted(asking(db), 3, [[0, 1], [1, 2]])
+        load_planted(query_function(db), 3, [[0, 1], [1, 2]])
         db.execute(PROJECT).consume()
         db.execute("MATCH (n {k: 2}) DETACH DELETE n CREATE (:N {k: 3})").consume()
         assert db.execute(
@@ -298,7 +302,7 @@ def test_a_write_skips_deleted_nodes() -> None:
 
 
 @pytest.mark.parametrize(
-    ("statement", "told"),
+    ("statement", "reported"),
     [
         ("CALL gds.pageRank.stream('g', {maxIteration: 3})", "Did you mean maxIterations"),
         ("CALL gds.pageRank.stream('g', {dampingFactor: 1})", "dampingFactor"),
@@ -326,10 +330,10 @@ def test_a_write_skips_deleted_nodes() -> None:
         ),
     ],
 )
-def test_an_invalid_call_is_rejected(ask: Ask, statement: str, told: str) -> None:
-    with pytest.raises(SamyamaError, match=told):
-        ask(statement, {})
-    assert ask("CALL gds.graph.list() YIELD graphName", {}) == [["g"]]
+def test_an_invalid_call_is_rejected(run_query: RunQuery, statement: str, reported: str) -> None:
+    with pytest.raises(SamyamaError, match=reported):
+        run_query(statement, {})
+    assert run_query("CALL gds.graph.list() YIELD graphName", {}) == [["g"]]
 
 
 def test_the_memory_of_an_algorithm_does_not_count_towards_the_limit_of_its_query() -> None:

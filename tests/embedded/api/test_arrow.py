@@ -63,7 +63,7 @@ def test_each_type_round_trips(db: samyama.Database, fetch_size: int) -> None:
         ("[i IN range(1, 4000) | apoc.map.fromPairs([[toString(i), 1]])]", "distinct keys"),
     ],
 )
-def test_a_value_that_does_not_fit_is_refused(
+def test_a_value_that_does_not_fit_is_rejected(
     db: samyama.Database, values: str, message: str
 ) -> None:
     with pytest.raises(TypeError, match=f"column `x` .*{message}"):
@@ -178,7 +178,7 @@ def test_a_second_reader_gets_all_rows_or_an_error(db: samyama.Database) -> None
         [{"k": "a"}, {"k": b"b"}],
     ],
 )
-def test_objects_that_pyarrow_would_change_are_refused(
+def test_objects_that_pyarrow_would_change_are_rejected(
     db: samyama.Database, values: list[object]
 ) -> None:
     with pytest.raises(TypeError, match="column `x`"):

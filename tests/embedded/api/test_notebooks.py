@@ -23,11 +23,11 @@ def drawn(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[dict[str, obj
     given: list[dict[str, object]] = []
     bundle = notebook._bundle
 
-    def noting(what: dict[str, object]) -> dict[str, object]:
+    def recording(what: dict[str, object]) -> dict[str, object]:
         given.append(what)
         return bundle(what)
 
-    monkeypatch.setattr(notebook, "_bundle", noting)
+    monkeypatch.setattr(notebook, "_bundle", recording)
     return given
 
 

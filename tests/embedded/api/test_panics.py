@@ -47,7 +47,7 @@ def test_a_fatal_failure_is_reported_and_the_database_can_be_reopened(
     with samyama.open(tmp_path / "db") as db:
         db.execute("CREATE (:N {i: 1})")
 
-    def says_so() -> bool:
+    def reports_panic() -> bool:
         try:
             db.execute("RETURN 1")
         except SamyamaError as error:
@@ -56,7 +56,7 @@ def test_a_fatal_failure_is_reported_and_the_database_can_be_reopened(
 
     # The task that supervises consensus is essential.
     with broken("watcher", tmp_path / "db", monkeypatch) as db:
-        wait_until("the database to notice", says_so)
+        wait_until("the database to notice", reports_panic)
     monkeypatch.delenv("SAMYAMA_FAILPOINTS")
     with samyama.open(tmp_path / "db") as db:
         assert db.execute("MATCH (n:N) RETURN n.i").value() == [1]

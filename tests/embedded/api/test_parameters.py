@@ -29,7 +29,7 @@ def test_other_tuples_are_lists(db: samyama.Database) -> None:
     assert db.execute("RETURN $x", x=(point, point)).value() == [[[1, 2], [1, 2]]]
 
 
-def test_a_list_that_contains_itself_is_refused(db: samyama.Database) -> None:
+def test_a_list_that_contains_itself_is_rejected(db: samyama.Database) -> None:
     endless: list[object] = []
     endless.append(endless)
     with pytest.raises(ValueError, match="nests deeper"):
@@ -44,14 +44,14 @@ def test_an_option_is_not_mistaken_for_a_parameter(db: samyama.Database) -> None
     assert db.execute("RETURN COUNT { () }, $from_", {"from_": 1}).values() == [[0, 1]]
 
 
-def test_the_routing_option_is_obeyed_or_refused(db: samyama.Database) -> None:
+def test_the_routing_option_is_obeyed_or_rejected(db: samyama.Database) -> None:
     with pytest.raises(ClientError):
         db.execute_query("CREATE ()", routing_=neo4j.RoutingControl.READ)
     with pytest.raises(ValueError, match="routing_"):
         db.execute_query("CREATE ()", routing_="READ")
 
 
-def test_the_asynchronous_api_refuses_the_same_options() -> None:
+def test_the_asynchronous_api_rejects_the_same_options() -> None:
     async def main() -> None:
         async with samyama.AsyncDatabase() as db:
             with pytest.raises(TypeError, match="no option `database_`"):

@@ -67,9 +67,9 @@ def test_a_procedure_without_columns_keeps_the_rows() -> None:
 
 def test_redefinition_invalidates_cached_plans() -> None:
     with samyama.open() as db, samyama.open() as other:
-        for answer in ("first", "second"):
-            db.define_procedure("greet() :: (text :: STRING)", f"RETURN '{answer}' AS text")
-            assert db.execute("CALL greet()").single(strict=True)[0] == answer
+        for greeting in ("first", "second"):
+            db.define_procedure("greet() :: (text :: STRING)", f"RETURN '{greeting}' AS text")
+            assert db.execute("CALL greet()").single(strict=True)[0] == greeting
         with pytest.raises(QueryError, match="no procedure with the name `greet`") as error:
             other.execute("CALL greet()")
         assert error.value.detail == "ProcedureNotFound"

@@ -27,7 +27,7 @@ def test_an_embedded_database_is_quiet_by_default(tmp_path: Path) -> None:
     assert "INFO" in asked.stderr
 
 
-def test_a_second_owner_is_refused_and_the_first_is_not_disturbed(tmp_path: Path) -> None:
+def test_a_second_owner_is_rejected_and_the_first_is_not_disturbed(tmp_path: Path) -> None:
     with samyama.open(tmp_path / "graph") as db:
         db.execute("CREATE (:A)")
         with pytest.raises(OSError, match=str(tmp_path)):
@@ -82,7 +82,7 @@ def test_a_forked_child_must_open_its_own_database(tmp_path: Path, durable: bool
         lines[:3]
         == ["the database was opened before this process was forked: open it in the child"] * 3
     )
-    assert lines[3:] == ["[1]", "7 [1]"], "the child ends by itself, and the parent goes on"
+    assert lines[3:] == ["[1]", "7 [1]"], "the child exits, and the parent continues"
 
 
 CLOSED_MEANWHILE = """

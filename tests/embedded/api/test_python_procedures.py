@@ -127,9 +127,7 @@ def test_values_round_trip(db: samyama.Database) -> None:
 READ = "CALL sample.read('MATCH (c:Counter) RETURN c.n AS value') YIELD value"
 
 
-def test_procedure_reads_are_checked_for_conflicts(
-    db: samyama.Database, hooks: Hooks
-) -> None:
+def test_procedure_reads_are_checked_for_conflicts(db: samyama.Database, hooks: Hooks) -> None:
     db.execute("CREATE (:Counter {n: 0})").consume()
     hooks["has read"] = lambda: db.execute("MATCH (c:Counter {n: 0}) SET c.n = 5").consume()
     assert db.execute(f"{READ} CREATE (copy:Copy {{n: value}}) RETURN copy.n").value() == [5]

@@ -31,7 +31,7 @@ def test_data_is_plain_python(db: samyama.Database) -> None:
     a, b = {"n": 1}, {"n": 3}
     assert row == {"a": a, "r": (a, "R", b), "p": [a, "R", b], "l": [a], "m": {"k": a}}
     alone = db.execute("MATCH ()-[r]->() RETURN r").data()[0]
-    assert alone == {"r": ({}, "R", {})}, "on its own it knows the ids of its ends only"
+    assert alone == {"r": ({}, "R", {})}, "it has only the ids of its end nodes"
 
 
 def test_single_can_be_strict_and_never_drops_rows_silently(db: samyama.Database) -> None:
@@ -61,18 +61,18 @@ def test_rows_are_fetched_as_they_are_read(db: samyama.Database) -> None:
 
 def test_a_statement_may_follow_an_unconsumed_result(db: samyama.Database) -> None:
     with db.session(fetch_size=2) as session:
-        one = session.run("UNWIND range(1, 7) AS x RETURN x")
+        first = session.run("UNWIND range(1, 7) AS x RETURN x")
         two = session.run("UNWIND range(10, 12) AS x RETURN x")
         assert two.value() == [10, 11, 12]
-        assert one.value() == [1, 2, 3, 4, 5, 6, 7]
+        assert first.value() == [1, 2, 3, 4, 5, 6, 7]
 
 
 def test_results_of_one_transaction_can_be_interleaved(db: samyama.Database) -> None:
     with db.session(fetch_size=2) as session:
         with session.begin_transaction() as transaction:
-            one = transaction.run("UNWIND range(1, 7) AS x RETURN x")
+            first = transaction.run("UNWIND range(1, 7) AS x RETURN x")
             two = transaction.run("UNWIND range(10, 16) AS x RETURN x")
-            pairs = [(a["x"], b["x"]) for a, b in zip(one, two, strict=True)]
+            pairs = [(a["x"], b["x"]) for a, b in zip(first, two, strict=True)]
             assert pairs == [(i, i + 9) for i in range(1, 8)]
             left = transaction.run("UNWIND range(1, 7) AS x RETURN x")
         assert left.closed()
@@ -150,11 +150,11 @@ def test_dropping_a_result_stops_its_query(db: samyama.Database) -> None:
         result = session.run(query)
         assert next(result)["a"] == 1
         before = time.process_time()
-        wait_until("the engine to go on", lambda: time.process_time() - before > 0.1)
+        wait_until("the engine to continue", lambda: time.process_time() - before > 0.1)
         del result
         spent = time.process_time()
         time.sleep(0.3)
-        assert time.process_time() - spent < 0.2, "the engine makes rows for nobody"
+        assert time.process_time() - spent < 0.2, "the abandoned query is still running"
         assert session.run("RETURN 1 AS one").value() == [1]
 
 

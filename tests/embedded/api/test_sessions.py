@@ -191,7 +191,7 @@ def test_a_user_can_remove_by_name_what_the_user_may_write_and_not_read(removal:
             for _ in range(2):
                 counters = session.run(f"MATCH (n)-[r]->() {removal}").consume().counters
                 assert counters.properties_set == 0, (
-                    "the count must not tell whether there was a value"
+                    "the count must not reveal whether there was a value"
                 )
         assert db.execute("MATCH (n)-[r]->() RETURN n.pin, r.pin").values() == [[None, None]]
 

@@ -29,7 +29,7 @@ MAKE = {
 }
 
 
-def there_and_back(value: Any) -> Any:
+def round_trip(value: Any) -> Any:
     tag, parts = types.to_parts(value)
     return MAKE[tag](*parts)
 
@@ -48,7 +48,7 @@ PLAIN = st.one_of(
 
 @given(PLAIN)
 def test_datetime_values_round_trip(value: Any) -> None:
-    back = there_and_back(value)
+    back = round_trip(value)
     assert back == value
     assert getattr(back, "tzinfo", None) == getattr(value, "tzinfo", None)
 
@@ -57,18 +57,16 @@ def test_a_zone_keeps_its_name_on_both_sides_of_a_clock_change() -> None:
     berlin = ZoneInfo("Europe/Berlin")
     for fold in (0, 1):
         value = dt.datetime(2025, 10, 26, 2, 30, tzinfo=berlin, fold=fold)
-        back = there_and_back(value)
+        back = round_trip(value)
         assert back.tzinfo is berlin
-        assert back.utcoffset() == value.utcoffset(), (
-            "the hour that stands twice on the clock is told apart"
-        )
+        assert back.utcoffset() == value.utcoffset(), "the repeated hour is disambiguated"
 
 
 @given(st.integers(0, 86_399), st.integers(0, 999_999_999))
 def test_nanoseconds_are_kept(seconds: int, nanoseconds: int) -> None:
-    made = types.make_local_time(seconds * 1_000_000_000 + nanoseconds)
-    assert isinstance(made, types.Temporal) == (nanoseconds % 1000 != 0)
-    assert types.to_parts(made) == ("local_time", (seconds * 1_000_000_000 + nanoseconds,))
+    value = types.make_local_time(seconds * 1_000_000_000 + nanoseconds)
+    assert isinstance(value, types.Temporal) == (nanoseconds % 1000 != 0)
+    assert types.to_parts(value) == ("local_time", (seconds * 1_000_000_000 + nanoseconds,))
 
 
 @pytest.mark.parametrize("days", [-719_163, 2_932_897, 10**9])
@@ -77,9 +75,9 @@ def test_years_beyond_datetime_are_kept(days: int) -> None:
 
 
 def test_a_zone_that_is_unknown_here_is_kept() -> None:
-    made = types.make_datetime(0, 0, 3600, "Mars/Olympus")
-    assert isinstance(made, types.Temporal)
-    assert types.to_parts(made) == ("datetime", (0, 0, 3600, "Mars/Olympus"))
+    value = types.make_datetime(0, 0, 3600, "Mars/Olympus")
+    assert isinstance(value, types.Temporal)
+    assert types.to_parts(value) == ("datetime", (0, 0, 3600, "Mars/Olympus"))
 
 
 @given(st.timedeltas())
@@ -109,7 +107,7 @@ def test_failures_map_to_exception_classes() -> None:
         )
         assert type(error) is kind
         assert error.retryable == (kind is TransientError), (
-            "only what certainly did nothing may be run again"
+            "only errors with no effect are retryable"
         )
         assert error.position is not None
         assert error.position.column == 4

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tests.embedded.differential.answers import Answer
 from tests.embedded.differential.compare import compare
+from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.bench import Bench
 from tests.embedded.metamorphic.check import Fault
 from tests.support.generators.choices import Choices
@@ -14,7 +14,7 @@ from tests.support.generators.writes import generate_write
 __all__ = ["CHECKS"]
 
 
-def _judge(query: Query, engine: Answer, reference: Answer) -> Fault | None:
+def _verify(query: Query, engine: QueryResult, reference: QueryResult) -> Fault | None:
     difference = compare(query, engine, reference)
     return None if difference is None else Fault(difference.what, [(query.text, engine)])
 
@@ -28,8 +28,8 @@ class Reads:
         return generate_query(choices)
 
     def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
-        reference = bench.oracle.ask(query.text)
-        return _judge(query, bench.engine.ask(query.text), reference)
+        reference = bench.oracle.run_query(query.text)
+        return _verify(query, bench.engine.run_query(query.text), reference)
 
 
 class Risky(Reads):
@@ -59,17 +59,17 @@ class Writes:
         return generate_write(choices)
 
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
-        reference = bench.oracle.ask(query.text, writes=query.writes)
+        reference = bench.oracle.run_query(query.text, writes=query.writes)
         if choices.chance(25):
             engine = bench.engine
             # Do this first: the write changes the graph even if its result exceeds the limit.
-            bench.spoiled()
-            answer = engine.write(query.text)
+            bench.invalidate()
+            result = engine.write(query.text)
         else:
-            answer = bench.engine.try_write(query.text)
-        if answer.error is not None and reference.error is None:
-            reference.graph = answer.graph = None
-        return _judge(query, answer, reference)
+            result = bench.engine.try_write(query.text)
+        if result.error is not None and reference.error is None:
+            reference.graph = result.graph = None
+        return _verify(query, result, reference)
 
 
 CHECKS = (Reads(), Risky(), Cypher25(), Writes())

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from tests.embedded.differential.answers import Answer
 from tests.embedded.differential.canonical import as_bag, rows_differ
+from tests.embedded.differential.results import QueryResult
 from tests.support.generators.queries import Query
 
 __all__ = ["Difference", "compare"]
@@ -20,16 +20,16 @@ _KEEPS_ONE = re.compile(
 @dataclass
 class Difference:
     what: str
-    engine: Answer
-    reference: Answer
+    engine: QueryResult
+    reference: QueryResult
 
 
-def compare(query: Query, engine: Answer, reference: Answer) -> Difference | None:
+def compare(query: Query, engine: QueryResult, reference: QueryResult) -> Difference | None:
     what = _difference(query, engine, reference)
     return None if what is None else Difference(what, engine, reference)
 
 
-def _difference(query: Query, engine: Answer, reference: Answer) -> str | None:
+def _difference(query: Query, engine: QueryResult, reference: QueryResult) -> str | None:
     if engine.error is not None or reference.error is not None:
         return _errors(query, engine, reference)
     if engine.columns != reference.columns:
@@ -38,9 +38,9 @@ def _difference(query: Query, engine: Answer, reference: Answer) -> str | None:
     ours, theirs = (
         [
             tuple(as_bag(v) if bag else v for v, bag in zip(row, bags, strict=True))
-            for row in answer.rows
+            for row in result.rows
         ]
-        for answer in (engine, reference)
+        for result in (engine, reference)
     )
     mixed = bool(_KEEPS_ONE.search(query.text))
     if rows_differ(ours, theirs, ordered=query.ordered, mixed=mixed):
@@ -53,7 +53,7 @@ def _difference(query: Query, engine: Answer, reference: Answer) -> str | None:
     return None
 
 
-def _errors(query: Query, engine: Answer, reference: Answer) -> str | None:
+def _errors(query: Query, engine: QueryResult, reference: QueryResult) -> str | None:
     """Compare the errors. A query that was generated as safe must not fail.
 
     A risky query may fail at run time on one side only, because row order, operand order and the timing of type

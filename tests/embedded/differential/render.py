@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tests.embedded.differential.answers import Answer
 from tests.embedded.differential.canonical import Canonical
+from tests.embedded.differential.results import QueryResult
 
 __all__ = ["render", "table"]
 
@@ -46,19 +46,19 @@ def _entity(number: int | None, names: str, properties: tuple[tuple[str, Canonic
     return f"{head} {{{_pairs(properties)}}}" if properties else head
 
 
-def table(answer: Answer, *, ordered: bool = False) -> str:
+def table(result: QueryResult, *, ordered: bool = False) -> str:
     """Rows in order, or sorted where their order is unspecified."""
-    if answer.error is not None:
-        error_type, phase, _ = answer.error
+    if result.error is not None:
+        error_type, phase, _ = result.error
         return f"{error_type} at {phase}\n"
     rows = [
         [render(value).replace("|", "\\|").replace("\n", "\\n") for value in row]
-        for row in answer.rows
+        for row in result.rows
     ]
     if not ordered:
         rows.sort()
-    if not answer.columns:
+    if not result.columns:
         return "(nothing)\n"
-    header = [name.replace("|", "\\|").replace("\n", " ") for name in answer.columns]
-    lines = [header, ["---"] * len(answer.columns), *rows]
+    header = [name.replace("|", "\\|").replace("\n", " ") for name in result.columns]
+    lines = [header, ["---"] * len(result.columns), *rows]
     return "".join(f"| {' | '.join(line)} |\n" for line in lines)

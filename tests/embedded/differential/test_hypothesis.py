@@ -38,7 +38,7 @@ def _check(bench: Bench, data: st.DataObject, check: Reads | Writes) -> None:
     except NoVerdict:
         assume(False)
         return
-    assert fault is None, f"{fault.what}\n{graph.create()}\n{query.text}\n{fault.asked}"
+    assert fault is None, f"{fault.what}\n{graph.create()}\n{query.text}\n{fault.executed}"
 
 
 @EXAMPLES

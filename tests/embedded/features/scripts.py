@@ -205,9 +205,15 @@ def table_of_features() -> str:
     ]
     for script in load_all():
         results = markdown.blocks(script.path, "result")
-        refused = sum(result.startswith("Neo.") and "supported" in result for result in results)
+        unsupported = sum(result.startswith("Neo.") and "supported" in result for result in results)
         escaped = script.note.replace("|", "\\|").replace("](../../../docs/cypher/", "](")
-        state = "works" if refused == 0 else "refused" if refused == len(results) else "partly"
+        state = (
+            "works"
+            if unsupported == 0
+            else "unsupported"
+            if unsupported == len(results)
+            else "partly"
+        )
         lines.append(
             f"| [{script.title}](../../tests/embedded/features/{script.path.name}) | {escaped} | {state} |"
         )

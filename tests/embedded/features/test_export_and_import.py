@@ -34,7 +34,8 @@ PROPERTIES = st.builds(
     st.dictionaries(NAMES, SCALARS["s"], max_size=2),
     st.fixed_dictionaries(
         {},
-        optional=SCALARS | {f"{key}s": st.lists(one, max_size=2) for key, one in SCALARS.items()},
+        optional=SCALARS
+        | {f"{key}s": st.lists(strategy, max_size=2) for key, strategy in SCALARS.items()},
     ),
 )
 NODES = st.lists(st.tuples(st.lists(NAMES, max_size=2), PROPERTIES), min_size=1, max_size=3)
@@ -142,7 +143,7 @@ def test_a_script_keeps_types_and_schema_and_can_be_repeated() -> None:
 
 
 @pytest.mark.parametrize(
-    ("call", "file", "told"),
+    ("call", "file", "message"),
     [
         ("import.json($file)", '{"type": "node", "id": 1} {"type": "node", "id": 1}', "document 2"),
         ("import.json($file)", '{"type": "node", "id": 1}' + "[" * 100_000, "EOF"),
@@ -169,12 +170,12 @@ def test_a_script_keeps_types_and_schema_and_can_be_repeated() -> None:
     ],
     ids=lambda text: text[:40],
 )
-def test_a_refused_call_changes_nothing(
-    db: samyama.Database, call: str, file: str, told: str
+def test_a_rejected_call_changes_nothing(
+    db: samyama.Database, call: str, file: str, message: str
 ) -> None:
     empty(db)
     db.execute("CREATE (a)-[:R]->(a), (a)-[:R]->(a)").consume()
     before = content(db)
-    with pytest.raises(ClientError, match=told):
+    with pytest.raises(ClientError, match=message):
         db.execute(f"CALL apoc.{call}", file=file.encode()).consume()
     assert content(db) == before

@@ -40,7 +40,7 @@ def database(server: Web) -> Iterator[samyama.Database]:
         yield database
 
 
-def refusal(database: samyama.Database, url: str) -> str:
+def load_error(database: samyama.Database, url: str) -> str:
     with pytest.raises(SamyamaError) as caught:
         database.execute("LOAD CSV FROM $url AS row RETURN count(row)", url=url).fetch_all()
     assert caught.value.code == FAILED
@@ -63,7 +63,7 @@ def test_rows_are_loaded_from_a_url(database: samyama.Database, server: Web) -> 
             ("Bob", 3, server.url(path)),
         ]
     asked = server.headers[-1]
-    assert "accept-encoding" not in asked, "compressed is not what can be read"
+    assert "accept-encoding" not in asked, "compression is not supported"
     assert not {"cookie", "authorization"} & set(asked)
 
 
@@ -101,23 +101,23 @@ def test_a_disallowed_url_is_not_requested(database: samyama.Database, server: W
         server.url("/data/people.csv").replace("127.0.0.1", "me:secret@127.0.0.1"),
         "http://example.org/data/people.csv",
     ):
-        said = refusal(database, url)
-        assert "load.csv_web_allowed" in said or said.startswith("Cannot read"), said
-    assert "ftp:// is not supported" in refusal(database, "ftp://127.0.0.1/data/people.csv")
+        message = load_error(database, url)
+        assert "load.csv_web_allowed" in message or message.startswith("Cannot read"), message
+    assert "ftp:// is not supported" in load_error(database, "ftp://127.0.0.1/data/people.csv")
     assert len(server.paths) == before
 
 
 def test_redirects_must_stay_within_the_allow_list(database: samyama.Database, server: Web) -> None:
     before = len(server.paths)
-    said = refusal(database, server.url("/data/out"))
-    assert f"`{server.url('/data/out')}` was redirected there" in said
-    assert "was redirected there" in refusal(database, server.url("/data/elsewhere"))
+    message = load_error(database, server.url("/data/out"))
+    assert f"`{server.url('/data/out')}` was redirected there" in message
+    assert "was redirected there" in load_error(database, server.url("/data/elsewhere"))
     assert server.paths[before:] == ["/data/out", "/data/elsewhere"]
-    assert "more than 5 redirects" in refusal(database, server.url("/data/round"))
+    assert "more than 5 redirects" in load_error(database, server.url("/data/round"))
 
 
 @pytest.mark.parametrize(
-    ("path", "said"),
+    ("path", "message"),
     [
         ("/data/nothing.csv", "the server returned 404 Not Found"),
         ("/data/large.csv", f"exceeds load.csv_web_bytes_max ({BYTES_MAX} bytes)"),
@@ -129,7 +129,7 @@ def test_redirects_must_stay_within_the_allow_list(database: samyama.Database, s
 )
 @pytest.mark.parametrize("writes", [False, True], ids=["read", "write"])
 def test_an_incomplete_download_changes_nothing(
-    database: samyama.Database, server: Web, path: str, said: str, writes: bool
+    database: samyama.Database, server: Web, path: str, message: str, writes: bool
 ) -> None:
     query = (
         f"LOAD CSV FROM $url AS row {'CREATE (:Half)' if writes else 'WITH count(*) AS c'} RETURN 1"
@@ -137,7 +137,7 @@ def test_an_incomplete_download_changes_nothing(
     with pytest.raises(SamyamaError) as caught:
         database.execute(query, url=server.url(path)).fetch_all()
     assert caught.value.code == FAILED
-    assert said in caught.value.message or (writes and "Cannot read" in caught.value.message)
+    assert message in caught.value.message or (writes and "Cannot read" in caught.value.message)
     assert value(database, "MATCH (h:Half) RETURN count(*)") == 0
 
 
@@ -146,7 +146,7 @@ def test_unreachable_server() -> None:
         url = gone.url("/data/people.csv")
         load = Load(csv_web_allowed=(gone.url("/"),))
     with samyama.open(settings=Settings(load=load)) as other:
-        assert "Cannot read" in refusal(other, url)
+        assert "Cannot read" in load_error(other, url)
 
 
 def test_the_transaction_timeout_applies(server: Web) -> None:
@@ -187,9 +187,7 @@ def test_a_slow_server_does_not_block_other_writes(server: Web) -> None:
         slow.join(30)
         (record,) = database.execute("MATCH (s:Sum) RETURN s.rows, s.others").fetch_all()
         assert tuple(record) == (3, 50)
-    assert server.paths.count("/data/slow.csv") == before + 1, (
-        "what had been read was read again from where it was kept"
-    )
+    assert server.paths.count("/data/slow.csv") == before + 1, "the retry used the cached download"
 
 
 @pytest.mark.cluster
@@ -203,9 +201,9 @@ def test_the_leader_fetches_for_a_forwarded_statement(server: Web) -> None:
         cluster.wait_converged()
 
 
-def tls_of(authority: trustme.CA, *names: str) -> ssl.SSLContext:
+def tls_of(ca: trustme.CA, *names: str) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    authority.issue_cert(*names).configure_cert(context)
+    ca.issue_cert(*names).configure_cert(context)
     return context
 
 
@@ -235,4 +233,4 @@ def test_https_requires_a_trusted_certificate(
                     driver.execute_query(query, url=server.url("/data/people.csv"))
                 assert caught.value.code == FAILED
                 assert why in str(caught.value.message)
-                assert server.paths == [], "it was asked although it could be anybody"
+                assert server.paths == [], "an untrusted server received a request"

@@ -52,10 +52,10 @@ def commands(db: samyama.Database, how: str) -> list[str]:
 
 def test_every_privilege_is_shown_as_the_command_that_grants_it() -> None:
     with samyama.open() as db, samyama.open() as copy:
-        for one in (db, copy):
-            one.execute("CREATE ROLE tested")
-            one.execute("CREATE DATABASE films")
-            one.execute("CREATE DATABASE `my-graph`")
+        for database in (db, copy):
+            database.execute("CREATE ROLE tested")
+            database.execute("CREATE DATABASE films")
+            database.execute("CREATE DATABASE `my-graph`")
         for privilege in PRIVILEGES:
             before = len(rows(db))
             for command in grants(privilege):
@@ -72,9 +72,13 @@ def test_every_privilege_is_shown_as_the_command_that_grants_it() -> None:
 
 def test_requirements_refer_to_existing_names() -> None:
     """Each action can be granted, and each command and procedure of the tables exists."""
-    granted = {one.action for one in PRIVILEGES}
-    of_show = {thing: one.requires for thing, one in shown.SHOWN.items()}
-    for table in (COMMANDS, {one.name: one.privileges for one in built_in().all()}, of_show):
+    granted = {privilege.action for privilege in PRIVILEGES}
+    of_show = {thing: entry.requires for thing, entry in shown.SHOWN.items()}
+    for table in (
+        COMMANDS,
+        {procedure.name: procedure.privileges for procedure in built_in().all()},
+        of_show,
+    ):
         assert {action for actions in table.values() for action in actions} <= granted
 
 
@@ -108,4 +112,4 @@ def test_the_engine_knows_every_action_that_can_be_denied() -> None:
     """The engine skips a privilege whose action it does not know."""
     source = (Path(__file__).parents[3] / "crates/graph/src/security/actions.rs").read_text("utf-8")
     known = set(re.findall(r"^    (\w+),$", source, re.MULTILINE))
-    assert {one.action.title().replace("_", "") for one in PRIVILEGES} <= known
+    assert {privilege.action.title().replace("_", "") for privilege in PRIVILEGES} <= known

@@ -64,39 +64,44 @@ SPECIAL_ARGUMENTS = {
 
 def test_every_executor_function_is_listed_with_the_same_arity() -> None:
     implemented = dict(_core.functions())
-    told = {
-        name: (one.least, one.most)
-        for name, one in BY_NAME.items()
-        if not (one.is_aggregating or one.body)
+    listed = {
+        name: (function.least, function.most)
+        for name, function in BY_NAME.items()
+        if not (function.is_aggregating or function.body)
     }
-    assert {name: told.get(name) for name in implemented if name not in REWRITTEN} == {
+    assert {name: listed.get(name) for name in implemented if name not in REWRITTEN} == {
         name: counts for name, counts in implemented.items() if name not in REWRITTEN
     }
-    assert set(told) - set(implemented) - REWRITTEN == set()
+    assert set(listed) - set(implemented) - REWRITTEN == set()
 
 
 def test_every_function_runs() -> None:
     with samyama.open() as db:
         db.execute("CREATE COMPOSITE DATABASE whole WAIT").consume()
         # The functions with a body are compared with APOC, where many fail on null.
-        for one in (one for one in BY_NAME.values() if not one.body):
-            use = "USE whole " if one.category == "Graph" else ""
-            for count in {one.least, one.least if one.most is None else one.most}:
-                names = [argument.name for argument in one.arguments[:count]]
+        for function in (function for function in BY_NAME.values() if not function.body):
+            use = "USE whole " if function.category == "Graph" else ""
+            for count in {
+                function.least,
+                function.least if function.most is None else function.most,
+            }:
+                names = [argument.name for argument in function.arguments[:count]]
                 given = ", ".join(NEEDED.get(name, "null") for name in names)
-                query = f"{use}RETURN {one.name}({given}) AS x"
-                if one.name.endswith((".truncate", ".fromEpoch", ".fromEpochMillis", ".fromLists")):
+                query = f"{use}RETURN {function.name}({given}) AS x"
+                if function.name.endswith(
+                    (".truncate", ".fromEpoch", ".fromEpochMillis", ".fromLists")
+                ):
                     # As in Neo4j, these reject null.
                     with pytest.raises(samyama.errors.QueryError, match="got Null"):
                         db.execute(query).consume()
                 else:
                     found = db.execute(query).single(strict=True)[0]
-                    assert count == 0 or found in OF_NULL, one.name
+                    assert count == 0 or found in OF_NULL, function.name
 
 
 def test_every_apoc_name_is_compared_with_real_apoc() -> None:
     statements = "".join(case.line for file in case_files() for case in file.cases)
-    names = [one.name for one in (*BY_NAME.values(), *built_in().all())]
+    names = [entry.name for entry in (*BY_NAME.values(), *built_in().all())]
     missing = [name for name in names if name.startswith("apoc.") and f"{name}(" not in statements]
     assert missing == ["apoc.load.json"], "only this one needs files that Neo4j is not given"
 
@@ -130,7 +135,9 @@ def test_every_procedure_runs() -> None:
                 f"CREATE {kind} INDEX {kind}_relationships FOR ()-[r:T]-() {target % 'r'}"
             ).consume()
         # `tests/embedded/algorithms` runs those that need a projection.
-        for procedure in (one for one in built_in().all() if not one.name.startswith("gds.")):
+        for procedure in (
+            procedure for procedure in built_in().all() if not procedure.name.startswith("gds.")
+        ):
             db.execute("MATCH (n) DETACH DELETE n").consume()
             db.execute("CREATE (:A {x: 1})-[:T {y: [1.5]}]->(:B:C)").consume()
             given = ", ".join(
@@ -147,7 +154,7 @@ def test_every_procedure_runs() -> None:
             if procedure.name.startswith("db.cdc."):
                 db.execute("ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'")
             given = SPECIAL_ARGUMENTS.get(procedure.name, given)
-            kinds = {one.type for one in procedure.arguments}
+            kinds = {argument.type for argument in procedure.arguments}
             stands_alone = procedure.commits
             if not stands_alone and (
                 procedure.mode == "WRITE" or kinds & {"ANY", "NODE", "RELATIONSHIP"}
@@ -167,11 +174,14 @@ def test_a_function_sees_what_all_rows_have_written() -> None:
     with samyama.open() as db:
         db.execute("CREATE (:A {x: 0, y: 0})")
         write = "UNWIND [1, 2] AS i MATCH (a:A) SET a.x = i, a.y = i, a:$('L' + i) CREATE (a)-[:R]->() WITH a"
-        for one in BY_NAME.values():
-            if one.is_aggregating or not one.arguments or one.varies is Varies.ROW:
+        for function in BY_NAME.values():
+            if function.is_aggregating or not function.arguments or function.varies is Varies.ROW:
                 continue
-            others = [NEEDED.get(argument.name, "'x'") for argument in one.arguments[1 : one.least]]
-            call = f"{one.name}({', '.join(['a', *others])})"
+            others = [
+                NEEDED.get(argument.name, "'x'")
+                for argument in function.arguments[1 : function.least]
+            ]
+            call = f"{function.name}({', '.join(['a', *others])})"
             try:
                 rows = [row[0] for row in db.execute(f"{write} RETURN {call} AS found")]
             except QueryError:

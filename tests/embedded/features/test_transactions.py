@@ -45,7 +45,7 @@ def test_a_long_query_is_shown_and_terminated() -> None:
         row = db.execute("TERMINATE TRANSACTION $id", id=number).single(strict=True)
         assert row["message"] == "Transaction terminated."
         thread.join(DEADLINE_S)
-        assert not thread.is_alive(), "the query went on although it was terminated"
+        assert not thread.is_alive(), "the query continued after termination"
         assert [error.code for error in errors] == ["Neo.ClientError.Transaction.Terminated"]
 
 
@@ -64,7 +64,7 @@ def test_a_session_is_usable_after_its_idle_transaction_is_terminated() -> None:
         assert session.run("RETURN 1 AS one").value() == [1], "the session is usable again"
 
 
-def test_call_in_transactions_is_refused_inside_a_transaction() -> None:
+def test_call_in_transactions_is_rejected_inside_a_transaction() -> None:
     with samyama.open() as db, db.begin() as transaction:
         with pytest.raises(SamyamaError, match="implicit transaction"):
             transaction.run("UNWIND [1] AS x CALL (x) { CREATE (:N) } IN TRANSACTIONS").consume()

@@ -49,8 +49,8 @@ def test_warnings_are_gql_status_and_notifications(cluster: Cluster, role: str) 
             place = unknown.position
             assert place is not None
             assert SUSPICIOUS[place.offset :].startswith("Persn")
-            told = summary.metadata["statuses"]
-            assert {one["neo4j_code"] for one in told if "neo4j_code" in one} == {
+            raw_statuses = summary.metadata["statuses"]
+            assert {entry["neo4j_code"] for entry in raw_statuses if "neo4j_code" in entry} == {
                 "Neo.ClientNotification.Statement.CartesianProduct",
                 "Neo.ClientNotification.Statement.UnknownLabelWarning",
                 "Neo.ClientNotification.Statement.FeatureDeprecationWarning",

@@ -41,9 +41,9 @@ class _Handler(BaseHTTPRequestHandler):
         self.web.headers.append({name.lower(): value for name, value in self.headers.items()})
         path = self.path.partition("?")[0]
         if path in self.web.pages:
-            self._answer(self.web.pages[path])
+            self._respond(self.web.pages[path])
         elif path.endswith("people.csv"):
-            self._answer(PEOPLE)
+            self._respond(PEOPLE)
         elif path == "/data/chunked.csv":
             self._chunked(b"%d\n" % number for number in range(50_000))
         elif path == "/data/endless.csv":
@@ -63,7 +63,7 @@ class _Handler(BaseHTTPRequestHandler):
         elif path == "/data/slow.csv":
             self._chunked(self._slow())
         elif path == "/data/packed.csv":
-            self._answer(gzip.compress(PEOPLE), **{"content-encoding": "gzip"})
+            self._respond(gzip.compress(PEOPLE), **{"content-encoding": "gzip"})
         elif path == "/data/moved":
             self._redirect("people.csv")
         elif path == "/data/out":
@@ -80,7 +80,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.web.go_on.wait(60)
         yield b"3\n"
 
-    def _answer(self, body: bytes, **headers: str) -> None:
+    def _respond(self, body: bytes, **headers: str) -> None:
         self.send_response(200)
         for name, value in {"content-length": str(len(body)), **headers}.items():
             self.send_header(name, value)

@@ -13,7 +13,7 @@ from collections import Counter
 from typing import Any
 
 from tests.embedded.against_neo4j.neo4j import CURRENT, Neo4j
-from tests.embedded.fulltext.searches import ANSWERS, SEARCH, digest, is_fuzzy, queries, setup
+from tests.embedded.fulltext.searches import RECORDED, SEARCH, digest, is_fuzzy, queries, setup
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -21,17 +21,17 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 SEARCHES, KEPT = 1_000, 300
 
 
-def _answers(address: str, seed: int) -> dict[str, list[Any] | None]:
-    answers: dict[str, list[Any] | None] = {}
+def _results(address: str, seed: int) -> dict[str, list[Any] | None]:
+    results: dict[str, list[Any] | None] = {}
     with BoltConnection(address, timeout_s=300) as connection:
         for statement in setup(seed):
             connection.run(*statement)
         for text in queries(seed, SEARCHES):
             try:
-                answers[text] = connection.run(SEARCH, {"text": text}).rows
+                results[text] = connection.run(SEARCH, {"text": text}).rows
             except BoltFailure:
-                answers[text] = None
-    return answers
+                results[text] = None
+    return results
 
 
 def _agreement(ours: list[Any] | None, theirs: list[Any] | None) -> dict[str, bool]:
@@ -52,7 +52,7 @@ def main() -> int:
     seed, same = parser.parse_args().seed, Counter[str]()
     with Cluster(1) as cluster, Neo4j(version=CURRENT) as neo4j:
         ours, theirs = (
-            _answers(address, seed) for address in (cluster.nodes[0].bolt, neo4j.address)
+            _results(address, seed) for address in (cluster.nodes[0].bolt, neo4j.address)
         )
     wrong = 0
     for text, rows in theirs.items():
@@ -66,13 +66,13 @@ def main() -> int:
             json.dumps([text, digest(rows)], ensure_ascii=False) + "\n"
             for text, rows in theirs.items()
         ]
-        ANSWERS.write_text("".join(lines[:KEPT]), "utf-8")
-    answers = [*theirs.values()]
+        RECORDED.write_text("".join(lines[:KEPT]), "utf-8")
+    results = [*theirs.values()]
     print(
-        f"{len(answers)} searches; Neo4j rejects {answers.count(None)}, and finds nothing for {answers.count([])}"
+        f"{len(results)} searches; Neo4j rejects {results.count(None)}, and finds nothing for {results.count([])}"
     )
     print(f"The same: {dict(same)}")
-    return int(wrong > 0 or same["first hit"] < 0.95 * len(answers))
+    return int(wrong > 0 or same["first hit"] < 0.95 * len(results))
 
 
 if __name__ == "__main__":

@@ -9,10 +9,10 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-__all__ = ["ANSWERS", "SEARCH", "digest", "is_fuzzy", "queries", "setup"]
+__all__ = ["RECORDED", "SEARCH", "digest", "is_fuzzy", "queries", "setup"]
 
 #: Neo4j's recorded results for seed 0.
-ANSWERS = Path(__file__).with_name("neo4j.jsonl")
+RECORDED = Path(__file__).with_name("neo4j.jsonl")
 SEARCH = "CALL db.index.fulltext.queryNodes('texts', $text) YIELD node, score RETURN node.id, score"
 _WORDS = Path(__file__).with_name("words.txt").read_text("utf-8").split()
 _WEIGHTS = [1 / (4 + rank) for rank in range(len(_WORDS))]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from tests.embedded.fulltext.searches import ANSWERS, SEARCH, digest, is_fuzzy, setup
+from tests.embedded.fulltext.searches import RECORDED, SEARCH, digest, is_fuzzy, setup
 
 import samyama
 from samyama.errors import ClientError
@@ -15,7 +15,7 @@ def test_hits_and_scores_match_neo4j() -> None:
     with samyama.open() as database:
         for statement in setup(0):
             database.execute(*statement).consume()
-        for text, expected in map(json.loads, ANSWERS.read_text("utf-8").splitlines()):
+        for text, expected in map(json.loads, RECORDED.read_text("utf-8").splitlines()):
             if expected is None:
                 with pytest.raises(ClientError, match="full-text quer"):
                     database.execute(SEARCH, text=text).fetch_all()

@@ -32,10 +32,15 @@ PROGRESS_S = 10.0
 @click.option("--from", "first", default=0, help="Skip this many cases.")
 @click.option("--jobs", default=1, help="Processes.")
 @click.option("--only", default="", help="Comma-separated check names.")
-@click.option("--cluster", is_flag=True, help="Also query the leader and a follower of a three-node cluster.")
+@click.option(
+    "--cluster", is_flag=True, help="Also query the leader and a follower of a three-node cluster."
+)
 @click.option("--case", "case", type=int, help="Run this one case, and show it.")
 @click.option(
-    "--corpus", type=click.Path(path_type=Path), default=CORPUS, help="Output directory for findings."
+    "--corpus",
+    type=click.Path(path_type=Path),
+    default=CORPUS,
+    help="Output directory for findings.",
 )
 @click.option("--json", "report", type=click.Path(path_type=Path), help="The summary.")
 def main(
@@ -106,28 +111,28 @@ class _Run:
 
     def execute(self) -> None:
         context = multiprocessing.get_context("spawn")
-        told: Queue[Any] = context.Queue()
+        reports: Queue[Any] = context.Queue()
         following = context.Value("q", self.first)
         stop = context.Event()
         workers = [
-            context.Process(target=work, args=(self.seed, self.names, following, stop, told))
+            context.Process(target=work, args=(self.seed, self.names, following, stop, reports))
             for _ in range(self.jobs)
         ]
         for worker in workers:
             worker.start()
         try:
-            self._listen(workers, stop, told)
+            self._listen(workers, stop, reports)
         finally:
             stop.set()
-            self._drain(workers, told)
+            self._drain(workers, reports)
 
-    def _listen(self, workers: list[Any], stop: Any, told: Queue[Any]) -> None:
+    def _listen(self, workers: list[Any], stop: Any, reports: Queue[Any]) -> None:
         shown = self.began
         while not self._is_done():
             if all(not worker.is_alive() for worker in workers):
                 raise RuntimeError("all workers exited prematurely")
             try:
-                self._take(told.get(timeout=1.0))
+                self._take(reports.get(timeout=1.0))
             except queue.Empty:
                 continue
             if time.monotonic() - shown >= PROGRESS_S:
@@ -135,10 +140,10 @@ class _Run:
                 click.echo(self._line())
         stop.set()
 
-    def _drain(self, workers: list[Any], told: Queue[Any]) -> None:
-        while any(worker.is_alive() for worker in workers) or not told.empty():
+    def _drain(self, workers: list[Any], reports: Queue[Any]) -> None:
+        while any(worker.is_alive() for worker in workers) or not reports.empty():
             try:
-                self._take(told.get(timeout=0.5))
+                self._take(reports.get(timeout=0.5))
             except queue.Empty:
                 continue
         click.echo(self._line())
@@ -180,8 +185,8 @@ class _Run:
             "differences": dict(self.tally.differences),
             "by_check": dict(sorted(self.tally.checks.items())),
             "without_verdict": dict(sorted(self.tally.without_verdict.items())),
-            "answers": self.tally.answers,
-            "answers_with_rows": self.tally.answers_with_rows,
+            "results": self.tally.results,
+            "nonempty_results": self.tally.nonempty_results,
         }
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.embedded.differential.answers import Engine, Oracle
+from tests.embedded.differential.results import Engine, Oracle
 from tests.embedded.metamorphic.three_nodes import ThreeNodes
 from tests.support.generators.graphs import GraphSpec
 from tests.support.generators.schema import KEYS, LABELS, TYPES
@@ -35,7 +35,7 @@ class Bench:
         self._loaded.clear()
         self._oracle = None
 
-    def spoiled(self) -> None:
+    def invalidate(self) -> None:
         """Mark the graph for reloading after a committed write."""
         self._loaded.clear()
 
@@ -88,9 +88,9 @@ class Bench:
     def take_counts(self) -> tuple[int, int]:
         """Return the number of results since the last call, and of non-empty ones."""
         engines = self._engines.values()
-        found = sum(e.answered for e in engines), sum(e.with_rows for e in engines)
+        found = sum(e.result_count for e in engines), sum(e.with_rows for e in engines)
         for engine in engines:
-            engine.answered = engine.with_rows = 0
+            engine.result_count = engine.with_rows = 0
         return found
 
     def close(self) -> None:

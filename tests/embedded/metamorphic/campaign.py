@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from tests.embedded.differential.answers import ENDED, StepLimitExceeded
+from tests.embedded.differential.results import LIMIT_ERRORS, StepLimitExceeded
 from tests.embedded.metamorphic.bench import Bench
 from tests.embedded.metamorphic.catalogue import CHECKS
 from tests.embedded.metamorphic.check import Check, Fault, NoVerdict
@@ -63,7 +63,7 @@ class Finding:
     @property
     def signature(self) -> tuple[str, str, str]:
         """The key for deduplicating findings."""
-        first = self.fault.asked[0][1] if self.fault.asked else None
+        first = self.fault.executed[0][1] if self.fault.executed else None
         return self.check, self.fault.what, "" if first is None else first.message[:30]
 
 
@@ -71,15 +71,15 @@ class Finding:
 class Tally:
     checks: Counter[str] = field(default_factory=Counter)
     without_verdict: Counter[str] = field(default_factory=Counter)
-    answers: int = 0
-    answers_with_rows: int = 0
+    results: int = 0
+    nonempty_results: int = 0
     differences: Counter[str] = field(default_factory=Counter)
 
     def add(self, other: Tally) -> None:
         self.checks += other.checks
         self.without_verdict += other.without_verdict
-        self.answers += other.answers
-        self.answers_with_rows += other.answers_with_rows
+        self.results += other.results
+        self.nonempty_results += other.nonempty_results
         self.differences += other.differences
 
 
@@ -117,7 +117,7 @@ class Campaign:
         self.tally = Tally()
         self.bench = Bench()
         # A startup failure aborts the campaign instead of becoming a finding.
-        assert self.bench.engine.ask("RETURN 1").error is None, "the engine responds"
+        assert self.bench.engine.run_query("RETURN 1").error is None, "the engine responds"
         self._seen: Counter[tuple[str, str, str]] = Counter()
 
     def close(self) -> None:
@@ -135,9 +135,9 @@ class Campaign:
             for _ in range(min(self.round.queries, last - number)):
                 self.case(number)
                 number += 1
-        answers, with_rows = self.bench.take_counts()
-        self.tally.answers += answers
-        self.tally.answers_with_rows += with_rows
+        results, with_rows = self.bench.take_counts()
+        self.tally.results += results
+        self.tally.nonempty_results += with_rows
         return number
 
     def run_one(self, number: int) -> None:
@@ -178,7 +178,7 @@ class Campaign:
             raise NoVerdict from None
         except Exception as error:
             # The limits also apply to loading and inspecting a graph.
-            if getattr(error, "code", None) in ENDED:
+            if getattr(error, "code", None) in LIMIT_ERRORS:
                 raise NoVerdict from None
             return Fault("exception: " + traceback.format_exc(limit=-2))
 
@@ -212,15 +212,17 @@ class Campaign:
         if again(graph, query) is None:
             return finding
         # Shrink the graph first, which speeds up the rest.
-        graph = reduce_graph(graph, lambda one: again(one, query) is not None)
+        graph = reduce_graph(graph, lambda candidate: again(candidate, query) is not None)
         if not (query.writes and len(query.clauses) == 2 and check.name == "write_twins"):
             text = reduce_query(
                 query.text,
-                lambda one: again(graph, dataclasses.replace(query, clauses=[one])) is not None,
+                lambda candidate: (
+                    again(graph, dataclasses.replace(query, clauses=[candidate])) is not None
+                ),
             )
             smaller = dataclasses.replace(query, clauses=[text])
             query = smaller if again(graph, smaller) is not None else query
-        graph = reduce_graph(graph, lambda one: again(one, query) is not None)
+        graph = reduce_graph(graph, lambda candidate: again(candidate, query) is not None)
         fault = again(graph, query)
         assert fault is not None, "the reduced case still fails"
         return Finding(finding.number, finding.check, graph, query, fault)

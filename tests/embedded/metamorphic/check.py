@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from tests.embedded.differential.answers import Answer
+from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.bench import Bench
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query
@@ -25,7 +25,7 @@ class Fault:
     """A violation. ``what`` is its kind; ``executed`` lists the queries and results, the primary one first."""
 
     what: str
-    asked: list[tuple[str, Answer]] = field(default_factory=list)
+    executed: list[tuple[str, QueryResult]] = field(default_factory=list)
 
 
 class Check(Protocol):

@@ -6,9 +6,9 @@ import hashlib
 import re
 from pathlib import Path
 
-from tests.embedded.differential.answers import Answer, Oracle, StepLimitExceeded
 from tests.embedded.differential.compare import compare
 from tests.embedded.differential.render import table
+from tests.embedded.differential.results import Oracle, QueryResult, StepLimitExceeded
 from tests.embedded.metamorphic.bench import INDEXES
 from tests.embedded.metamorphic.campaign import Finding
 from tests.embedded.regressions.cases import page
@@ -19,24 +19,24 @@ __all__ = ["describe", "keep"]
 ROWS_SHOWN = 20
 
 
-def _shown(answer: Answer) -> str:
-    lines = table(answer).splitlines()
+def _shown(result: QueryResult) -> str:
+    lines = table(result).splitlines()
     more = [f"... {len(lines) - ROWS_SHOWN} more"] if len(lines) > ROWS_SHOWN else []
-    if answer.message:
-        more += answer.message.splitlines()
+    if result.message:
+        more += result.message.splitlines()
     return "\n".join(f"    {line}" for line in [*lines[:ROWS_SHOWN], *more])
 
 
-def _wrong_query(finding: Finding) -> tuple[str, Answer] | None:
+def _wrong_query(finding: Finding) -> tuple[str, QueryResult] | None:
     """Return the query that disagrees with the reference, and its expected result."""
     oracle = Oracle(finding.graph)
-    for text, answer in finding.fault.asked:
+    for text, result in finding.fault.executed:
         query = Query([text], finding.query.columns, finding.query.ordered, finding.query.writes)
         try:
-            right = oracle.ask(text, writes=finding.query.writes)
+            right = oracle.run_query(text, writes=finding.query.writes)
         except StepLimitExceeded:
             continue
-        if compare(query, answer, right) is not None:
+        if compare(query, result, right) is not None:
             return text, right
     return None
 
@@ -51,8 +51,8 @@ def describe(finding: Finding, seed: int) -> str:
         f"   again: {_again(finding, seed)}",
         f"graph: {finding.graph.create()}",
     ]
-    for text, answer in finding.fault.asked:
-        lines += [*(f"  {line}" for line in text.splitlines()), _shown(answer)]
+    for text, result in finding.fault.executed:
+        lines += [*(f"  {line}" for line in text.splitlines()), _shown(result)]
     found = _wrong_query(finding)
     if found is not None:
         lines += ["the reference gives:", _shown(found[1])]

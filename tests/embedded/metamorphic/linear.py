@@ -10,8 +10,8 @@ import functools
 import pickle
 from collections.abc import Callable
 
-from tests.embedded.differential.answers import Answer
 from tests.embedded.differential.canonical import as_bag, rows_differ
+from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.bench import Bench
 from tests.embedded.metamorphic.check import Fault, NoVerdict
 from tests.support.generators.choices import Choices
@@ -24,7 +24,7 @@ from samyama._cypher.parser import parse
 
 __all__ = [
     "Step",
-    "ask_all",
+    "run_all",
     "clauses_of",
     "differ",
     "first_step",
@@ -135,62 +135,62 @@ def fresh_name(tree: ast.Node, prefix: str) -> str:
     return next(name for number in range(1000) if (name := f"{prefix}{number}") not in used)
 
 
-def differ(query: Query, left: Answer, right: Answer, *, ordered: bool = False) -> bool:
+def differ(query: Query, left: QueryResult, right: QueryResult, *, ordered: bool = False) -> bool:
     """Return whether the rows differ, ignoring the order within bag columns."""
     bags = [query.columns.get(name, "").startswith("bag of") for name in left.columns]
 
-    def rows(answer: Answer) -> list[tuple[object, ...]]:
+    def rows(result: QueryResult) -> list[tuple[object, ...]]:
         return [
             tuple(as_bag(v) if bag else v for v, bag in zip(row, bags, strict=True))
-            for row in answer.rows
+            for row in result.rows
         ]
 
     return rows_differ(rows(left), rows(right), ordered=ordered, mixed=True)
 
 
-def ask_all(bench: Bench, texts: list[str]) -> list[Answer]:
+def run_all(bench: Bench, texts: list[str]) -> list[QueryResult]:
     """Run all queries. Raise NoVerdict if they all fail."""
-    answers = [bench.engine.ask(text) for text in texts]
-    if all(answer.error for answer in answers):
+    results = [bench.engine.run_query(text) for text in texts]
+    if all(result.error for result in results):
         raise NoVerdict
-    return answers
+    return results
 
 
 def same(bench: Bench, query: Query, others: list[str]) -> Fault | None:
     """Check that every variant returns the same result as the query."""
     texts = [query.text, *others]
-    answers = ask_all(bench, texts)
-    asked = list(zip(texts, answers, strict=True))
-    for text, answer in asked[1:]:
-        if answer.error or answers[0].error:
-            if answer.error != answers[0].error:
-                return Fault("error", [asked[0], (text, answer)])
-        elif answer.columns != answers[0].columns:
-            return Fault("columns", [asked[0], (text, answer)])
-        elif differ(query, answers[0], answer, ordered=query.ordered):
-            return Fault("rows", [asked[0], (text, answer)])
+    results = run_all(bench, texts)
+    executed = list(zip(texts, results, strict=True))
+    for text, result in executed[1:]:
+        if result.error or results[0].error:
+            if result.error != results[0].error:
+                return Fault("error", [executed[0], (text, result)])
+        elif result.columns != results[0].columns:
+            return Fault("columns", [executed[0], (text, result)])
+        elif differ(query, results[0], result, ordered=query.ordered):
+            return Fault("rows", [executed[0], (text, result)])
     return None
 
 
-def same_from_both(query: Query, first: Answer, second: Answer) -> Fault | None:
+def same_from_both(query: Query, first: QueryResult, second: QueryResult) -> Fault | None:
     """Check that two databases return the same result.
 
     Raises: NoVerdict: both fail.
     """
-    asked = [(query.text, first), (query.text, second)]
+    executed = [(query.text, first), (query.text, second)]
     if first.error and second.error:
         raise NoVerdict
     if first.error != second.error:
-        return Fault("error", asked)
-    return Fault("rows", asked) if differ(query, first, second, ordered=query.ordered) else None
+        return Fault("error", executed)
+    return Fault("rows", executed) if differ(query, first, second, ordered=query.ordered) else None
 
 
 def sums_up(bench: Bench, query: Query, parts: list[str]) -> Fault | None:
     """Check that the rows of the parts add up to the rows of the query."""
     texts = [query.text, *parts]
-    answers = ask_all(bench, texts)
-    asked = list(zip(texts, answers, strict=True))
-    if any(answer.error for answer in answers):
-        return Fault("error", asked)
-    whole = Answer(answers[0].columns, [row for answer in answers[1:] for row in answer.rows])
-    return Fault("rows", asked) if differ(query, answers[0], whole) else None
+    results = run_all(bench, texts)
+    executed = list(zip(texts, results, strict=True))
+    if any(result.error for result in results):
+        return Fault("error", executed)
+    whole = QueryResult(results[0].columns, [row for result in results[1:] for row in result.rows])
+    return Fault("rows", executed) if differ(query, results[0], whole) else None

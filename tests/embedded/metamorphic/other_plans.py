@@ -21,32 +21,34 @@ from samyama._cypher.plan import Chunks, Operator, Plan
 from samyama._cypher.planner import runtime
 from samyama._cypher.planner.context import Context
 
-__all__ = ["other_plans", "small_chunks", "with_lies"]
+__all__ = ["other_plans", "small_chunks", "with_distorted_counts"]
 
 _COMPILE = sys.modules["samyama._cypher.compile"]
 #: Distortion factors for counts.
 _FACTORS = (0, 1, 40, 1_000, 100_000)
 
 
-def with_lies(catalog: Catalog, seed: int) -> Catalog:
+def with_distorted_counts(catalog: Catalog, seed: int) -> Catalog:
     """Return the catalogue with each count distorted independently."""
     draw = random.Random(seed)
 
-    def lie(count: int) -> int:
+    def distort(count: int) -> int:
         return (count + 1) * draw.choice(_FACTORS)
 
     return msgspec.structs.replace(
         catalog,
-        nodes=lie(catalog.nodes),
-        relationships=lie(catalog.relationships),
-        labels={name: lie(count) for name, count in catalog.labels.items()},
-        types={name: lie(count) for name, count in catalog.types.items()},
+        nodes=distort(catalog.nodes),
+        relationships=distort(catalog.relationships),
+        labels={name: distort(count) for name, count in catalog.labels.items()},
+        types={name: distort(count) for name, count in catalog.types.items()},
         patterns={
-            label: {name: (lie(out), lie(into)) for name, (out, into) in by_type.items()}
+            label: {name: (distort(out), distort(into)) for name, (out, into) in by_type.items()}
             for label, by_type in catalog.patterns.items()
         },
         indexes=[
-            msgspec.structs.replace(index, entries=lie(index.entries), distinct=lie(index.distinct))
+            msgspec.structs.replace(
+                index, entries=distort(index.entries), distinct=distort(index.distinct)
+            )
             for index in catalog.indexes
         ],
     )
@@ -59,7 +61,7 @@ def other_plans(without: frozenset[str], seed: int) -> Iterator[None]:
     def compile_plan(
         text: str, literals: Sequence[Any], catalog: Catalog, *others: Any, **named: Any
     ) -> Plan:
-        lying = with_lies(catalog, seed)
+        lying = with_distorted_counts(catalog, seed)
         plan: Plan = real(text, literals, lying, *others, **named, without=without)
         return plan
 
@@ -78,10 +80,10 @@ def small_chunks() -> Iterator[None]:
     """
     real = runtime.choose
 
-    def choose(context: Context, source: Operator, asked: str) -> Chunks | None:
+    def choose(context: Context, source: Operator, executed: str) -> Chunks | None:
         size, kind = divmod(zlib.crc32(context.text.encode()) % 20, 4)
-        asked = asked or ("slotted", "pipelined", "pipelined", "parallel")[kind]
-        chunks = real(context, source, asked)
+        executed = executed or ("slotted", "pipelined", "pipelined", "parallel")[kind]
+        chunks = real(context, source, executed)
         return chunks and Chunks((1, 2, 3, 9, chunks.rows)[size], chunks.threads)
 
     runtime.choose = choose

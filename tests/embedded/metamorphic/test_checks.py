@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.embedded.differential.answers import Answer, Engine
+from tests.embedded.differential.results import Engine, QueryResult
 from tests.embedded.metamorphic.campaign import SMALL_ROUND, Campaign, Finding, Round
 from tests.embedded.metamorphic.catalogue import CHECKS
 from tests.embedded.metamorphic.findings import describe, keep
@@ -15,7 +15,7 @@ from tests.embedded.regressions.cases import Regression
 
 SEED = 20_261_126
 #: Checks whose findings are about the rows of reading queries.
-PLANTED = {
+FAULTS = {
     "differential_reads": "drops a row",
     "differential_writes": "counts wrong",
     "differential_cypher25": "drops a row",
@@ -80,52 +80,52 @@ def test_a_cluster_matches_a_single_node() -> None:
 
 def test_most_queries_return_rows() -> None:
     tally = _run(360, ("differential_reads",))[0].tally
-    assert tally.answers_with_rows / tally.answers > 0.5
+    assert tally.nonempty_results / tally.results > 0.5
 
 
 def test_every_check_has_an_injected_fault() -> None:
     on_nodes = {"nodes", "restricted_nodes"}
-    assert set(PLANTED) == set(CHECKS) - on_nodes, "what they ask has its planted fault elsewhere"
+    assert set(FAULTS) == set(CHECKS) - on_nodes, "their faults are injected elsewhere"
 
 
-class Planted:
+class FaultyEngine:
     """An engine that returns wrong results for a deterministic subset of calls."""
 
     def __init__(self, how: str, monkeypatch: pytest.MonkeyPatch) -> None:
         self.how = how
-        self.real = Engine._answer
+        self.real = Engine._result
         self.calls = 0
-        monkeypatch.setattr(Engine, "_answer", self._method())
+        monkeypatch.setattr(Engine, "_result", self._method())
 
     def _method(self) -> Any:
-        planted = self
+        faulty = self
 
-        def answer(engine: Engine, result: Any) -> Answer:
-            found = planted.real(engine, result)
-            planted.calls += 1
+        def outcome(engine: Engine, result: Any) -> QueryResult:
+            found = faulty.real(engine, result)
+            faulty.calls += 1
             # Two calls in five, scattered so as not to align with a check's call pattern.
-            is_wrong = (planted.calls * 2_654_435_761 >> 16) % 5 < 2
-            return planted.spoiled(found) if is_wrong else found
+            is_wrong = (faulty.calls * 2_654_435_761 >> 16) % 5 < 2
+            return faulty.corrupt(found) if is_wrong else found
 
-        return answer
+        return outcome
 
-    def spoiled(self, answer: Answer) -> Answer:
+    def corrupt(self, outcome: QueryResult) -> QueryResult:
         if self.how == "drops a row":
-            return dataclasses.replace(answer, rows=answer.rows[:-1])
+            return dataclasses.replace(outcome, rows=outcome.rows[:-1])
         if self.how == "counts wrong":
-            rows = [tuple(_more(value) for value in row) for row in answer.rows]
-            counters = {name: count + 1 for name, count in answer.counters.items()}
-            return dataclasses.replace(answer, rows=rows, counters=counters)
-        return answer
+            rows = [tuple(_more(value) for value in row) for row in outcome.rows]
+            counters = {name: count + 1 for name, count in outcome.counters.items()}
+            return dataclasses.replace(outcome, rows=rows, counters=counters)
+        return outcome
 
 
 def _more(value: Any) -> Any:
     return ("integer", value[1] + 1) if value[0] == "integer" else value
 
 
-@pytest.mark.parametrize("name", [n for n, how in PLANTED.items() if how != "writes too much"])
+@pytest.mark.parametrize("name", [n for n, how in FAULTS.items() if how != "writes too much"])
 def test_an_injected_fault_is_detected(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    Planted(PLANTED[name], monkeypatch)
+    FaultyEngine(FAULTS[name], monkeypatch)
     found = any(_run(48, (name,), seed, reduces=0)[1] for seed in range(10))
     assert found
 
@@ -133,7 +133,7 @@ def test_an_injected_fault_is_detected(name: str, monkeypatch: pytest.MonkeyPatc
 def test_an_injected_write_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     real = Engine.try_write
 
-    def too_much(engine: Engine, text: str, parameters: Any = None) -> Answer:
+    def too_much(engine: Engine, text: str, parameters: Any = None) -> QueryResult:
         return real(engine, text.replace("MERGE (b:", "CREATE (b:"), parameters)
 
     monkeypatch.setattr(Engine, "try_write", too_much)
@@ -145,13 +145,13 @@ def test_a_finding_is_reduced_and_becomes_a_case(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The injected bug drops the rows of any query with UNWIND, so the case shrinks to UNWIND and RETURN."""
-    real = Engine.ask
+    real = Engine.run_query
 
-    def ask(engine: Engine, text: str, parameters: Any = None) -> Answer:
-        answer = real(engine, text, parameters)
-        return dataclasses.replace(answer, rows=[]) if "UNWIND" in text else answer
+    def run_query(engine: Engine, text: str, parameters: Any = None) -> QueryResult:
+        outcome = real(engine, text, parameters)
+        return dataclasses.replace(outcome, rows=[]) if "UNWIND" in text else outcome
 
-    monkeypatch.setattr(Engine, "ask", ask)
+    monkeypatch.setattr(Engine, "run_query", run_query)
     _, found = _run(60, ("differential_reads",), reduces=1)
     finding = found[0]
     assert len(finding.query.text) < 60, finding.query.text
@@ -162,11 +162,11 @@ def test_a_finding_is_reduced_and_becomes_a_case(
     assert case.query.text == finding.query.text
     assert f"--case {finding.number}" in path.read_text("utf-8")
     monkeypatch.undo()
-    assert case.difference() is None, "the engine that is not spoiled is right"
+    assert case.difference() is None, "the unmodified engine is correct"
 
 
 def test_a_campaign_is_deterministic(monkeypatch: pytest.MonkeyPatch) -> None:
     # On a busy machine, queries would reach the usual time limit, which leaves them without a verdict.
-    monkeypatch.setattr("tests.embedded.differential.answers.TIMEOUT_MS", 600_000)
+    monkeypatch.setattr("tests.embedded.differential.results.TIMEOUT_MS", 600_000)
     first, second = (_run(60)[0].tally for _ in range(2))
     assert first == second

@@ -76,7 +76,7 @@ def test_search_matches_a_sorted_scan_and_the_reference() -> None:
         for statement in GRAPH:
             db.execute(statement).consume()
         for seed in range(STATEMENTS):
-            search, scan = (f"{one} ORDER BY q, i" for one in generate_search(Random(seed)))
+            search, scan = (f"{text} ORDER BY q, i" for text in generate_search(Random(seed)))
             searched = db.execute(search).values()
             reference = [[row["q"], row["i"], row["score"]] for row in run(graph, search).rows]
             for other in (db.execute(scan).values(), reference):

@@ -9,8 +9,8 @@ from typing import Any
 import neo4j
 from neo4j import graph, spatial
 from neo4j.exceptions import Neo4jError
-from tests.embedded.differential.answers import Answer, role_statements, user_statement
 from tests.embedded.differential.canonical import Canonical, from_engine
+from tests.embedded.differential.results import QueryResult, role_statements, user_statement
 from tests.embedded.tck.bolt import parts_of
 from tests.support.generators.graphs import GraphSpec
 from tests.support.reference.temporal.values import SECOND_NS
@@ -45,9 +45,9 @@ class ThreeNodes:
         driver = self._drivers[self._cluster.leader().id]
         with driver.session(bookmarks=self._bookmarks) as session:
             session.run("MATCH (n) DETACH DELETE n").consume()
-            made = session.run(spec.create(ids=True)).single(strict=True)
+            created = session.run(spec.create(ids=True)).single(strict=True)
             places = {}
-            for kind, ids in zip(("n", "r"), made.values(), strict=True):
+            for kind, ids in zip(("n", "r"), created.values(), strict=True):
                 pattern = "(n)" if kind == "n" else "()-[r]->()"
                 query = f"MATCH {pattern} RETURN id({kind}) AS i, elementId({kind}) AS e"
                 known = {record["i"]: record["e"] for record in session.run(query)}
@@ -67,14 +67,14 @@ class ThreeNodes:
                 session.run(statement).consume()
             self._bookmarks = session.last_bookmarks()
 
-    def ask_leader(self, text: str) -> Answer:
-        return self._ask(self._cluster.leader().id, text)
+    def query_leader(self, text: str) -> QueryResult:
+        return self._run_query(self._cluster.leader().id, text)
 
-    def ask_follower(self, text: str, *, user: str | None = None) -> Answer:
+    def query_follower(self, text: str, *, user: str | None = None) -> QueryResult:
         """Run a query on a follower as ``user``, or unrestricted if None."""
-        return self._ask(self._cluster.followers()[0].id, text, user)
+        return self._run_query(self._cluster.followers()[0].id, text, user)
 
-    def _ask(self, id: int, text: str, user: str | None = None) -> Answer:
+    def _run_query(self, id: int, text: str, user: str | None = None) -> QueryResult:
         with self._drivers[id].session(
             bookmarks=self._bookmarks,
             default_access_mode=neo4j.READ_ACCESS,
@@ -85,12 +85,12 @@ class ThreeNodes:
                 columns = list(result.keys())
                 rows = [tuple(self._canonical(value) for value in record) for record in result]
             except Neo4jError as error:
-                told = error.diagnostic_record or {}
+                diagnostics = error.diagnostic_record or {}
                 words = tuple(
-                    str(told.get(key, "")) for key in ("_error_type", "_phase", "_detail")
+                    str(diagnostics.get(key, "")) for key in ("_error_type", "_phase", "_detail")
                 )
-                return Answer(error=words, message=error.message or "")  # type: ignore[arg-type]
-        return Answer(columns, rows)
+                return QueryResult(error=words, message=error.message or "")  # type: ignore[arg-type]
+        return QueryResult(columns, rows)
 
     def _canonical(self, value: Any) -> Canonical:
         of = self._canonical

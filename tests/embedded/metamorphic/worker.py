@@ -24,13 +24,13 @@ def _end_with_parent() -> None:
 
 
 def work(
-    seed: int, names: list[str], following: Synchronized[int], stop: Any, told: Queue[Any]
+    seed: int, names: list[str], following: Synchronized[int], stop: Any, reports: Queue[Any]
 ) -> None:
     """Run rounds of cases until stopped."""
     threading.Thread(target=_end_with_parent, daemon=True).start()
     # Syntax trees and results rarely have cycles, and cycle collection costs a fifth of the time.
     gc.set_threshold(100_000, 50, 1_000)
-    campaign = Campaign(seed, names, on_finding=told.put)
+    campaign = Campaign(seed, names, on_finding=reports.put)
     try:
         while not stop.is_set():
             with following.get_lock():
@@ -40,7 +40,7 @@ def work(
                 if stop.is_set():
                     return
                 campaign.run(number, number + LARGE_ROUND.queries)
-                told.put(campaign.tally)
+                reports.put(campaign.tally)
                 campaign.tally = Tally()
     finally:
         campaign.close()

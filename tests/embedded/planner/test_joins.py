@@ -24,12 +24,12 @@ QUERIES = (
 
 @pytest.mark.parametrize(("query", "operator"), QUERIES)
 def test_a_side_that_is_too_large_is_read_for_each_row(query: str, operator: str) -> None:
-    answers = []
+    results = []
     for bytes_max in (100_000, 100_000_000):
         settings = Settings(limits=Limits(query_memory_bytes_max=bytes_max))
         with samyama.open(settings=settings) as database:
             database.execute(NODES).consume()
             assert operator in str(database.execute(f"EXPLAIN {query}").consume().plan)
-            answers.append([tuple(row) for row in database.execute(query)])
-    assert answers[0] == answers[1]
-    assert answers[0], "the query finds something"
+            results.append([tuple(row) for row in database.execute(query)])
+    assert results[0] == results[1]
+    assert results[0], "the query finds something"

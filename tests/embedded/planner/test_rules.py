@@ -19,11 +19,11 @@ def test_script(path: Path, update: bool) -> None:
 @pytest.mark.parametrize("path", scripts(), ids=lambda path: path.stem)
 def test_a_script_shows_where_its_rule_applies_and_where_not(path: Path) -> None:
     text = path.read_text("utf-8")
-    assert "```before\n" in text, "the rule is never seen to apply"
-    assert "```same\n" in text, "the rule is never seen to hold back"
+    assert "```before\n" in text, "no example where the rule applies"
+    assert "```same\n" in text, "no example where the rule does not apply"
 
 
 def test_every_rule_has_a_file_and_a_script() -> None:
     modules = {path.stem for path in Path(rules.__file__).parent.glob("*.py")} - {"__init__"}
-    assert modules == set(rules.RULES), "one rule a file, named after it"
-    assert {path.stem for path in HERE.glob("*.md")} == set(rules.RULES), "one script a rule"
+    assert modules == set(rules.RULES), "one rule per file, named after it"
+    assert {path.stem for path in HERE.glob("*.md")} == set(rules.RULES), "one script per rule"

@@ -67,12 +67,12 @@ def test_shortest_paths_are_the_shortest_of_all_trails(
         assert isinstance(trail, list)
         best[a, b] = min(best.get((a, b), LENGTH), len(trail))
     shortest = sorted(row for row in trails if len(row[2]) == best[row[0], row[1]])  # type: ignore[arg-type]
-    answer = "RETURN a.i, b.i, [x IN relationships(p) | id(x)]"
-    every = rows(graph, f"{ends} MATCH p = allShortestPaths({pattern}) {answer}")
+    result = "RETURN a.i, b.i, [x IN relationships(p) | id(x)]"
+    every = rows(graph, f"{ends} MATCH p = allShortestPaths({pattern}) {result}")
     assert sorted(every) == shortest
-    one = rows(graph, f"{ends} MATCH p = shortestPath({pattern}) {answer}")
-    assert sorted(row[:2] for row in one) == sorted(best)
-    assert all(row in shortest for row in one)
+    single = rows(graph, f"{ends} MATCH p = shortestPath({pattern}) {result}")
+    assert sorted(row[:2] for row in single) == sorted(best)
+    assert all(row in shortest for row in single)
 
 
 #: Path predicates, with Python equivalents over relationship weights and node numbers.
@@ -101,18 +101,18 @@ def test_shortest_path_with_a_predicate(
     before, after = ARROWS[arrow]
     pattern = f"(a){before}[r:T*..{LENGTH}]{after}(b)"
     ends = "MATCH (a:N), (b:N) WHERE a.i <> b.i"
-    answer = "RETURN a.i, b.i, [x IN r | id(x)], [x IN r | x.w], [n IN nodes(p) | n.i]"
+    result = "RETURN a.i, b.i, [x IN r | id(x)], [x IN r | x.w], [n IN nodes(p) | n.i]"
     holds = PREDICATES[predicate]
-    trails = [row for row in rows(graph, f"{ends} MATCH p = {pattern} {answer}") if holds(*row[3:])]  # type: ignore[arg-type]
+    trails = [row for row in rows(graph, f"{ends} MATCH p = {pattern} {result}") if holds(*row[3:])]  # type: ignore[arg-type]
     best: dict[tuple[object, object], int] = {}
     for row in trails:
         best[row[:2]] = min(best.get(row[:2], LENGTH), len(row[2]))  # type: ignore[arg-type, index]
     shortest = sorted(row for row in trails if len(row[2]) == best[row[:2]])  # type: ignore[arg-type, index]
-    every = rows(graph, f"{ends} MATCH p = allShortestPaths({pattern}) WHERE {predicate} {answer}")
+    every = rows(graph, f"{ends} MATCH p = allShortestPaths({pattern}) WHERE {predicate} {result}")
     assert sorted(every) == shortest
-    one = rows(graph, f"{ends} MATCH p = shortestPath({pattern}) WHERE {predicate} {answer}")
-    assert sorted(row[:2] for row in one) == sorted(best)
-    assert all(row in shortest for row in one)
+    single = rows(graph, f"{ends} MATCH p = shortestPath({pattern}) WHERE {predicate} {result}")
+    assert sorted(row[:2] for row in single) == sorted(best)
+    assert all(row in shortest for row in single)
 
 
 @pytest.mark.parametrize("arrow", ARROWS)

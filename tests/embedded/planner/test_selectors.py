@@ -88,7 +88,7 @@ def test_a_selector_takes_the_shortest_of_all_paths(seed: int) -> None:
             for ends, paths in every.items():
                 lengths = [length for length, _ in paths]
                 wanted = (
-                    [one for one in lengths if one <= sorted({*lengths})[:count][-1]]
+                    [hops for hops in lengths if hops <= sorted({*lengths})[:count][-1]]
                     if groups
                     else lengths[:count]
                 )

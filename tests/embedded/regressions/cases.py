@@ -16,9 +16,9 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.embedded.differential.answers import Answer, Engine, Oracle
 from tests.embedded.differential.compare import compare
 from tests.embedded.differential.render import table
+from tests.embedded.differential.results import Engine, Oracle, QueryResult
 from tests.support.generators.graphs import GraphSpec
 from tests.support.generators.queries import Query
 from tests.support.markdown import Block, read, statements
@@ -56,16 +56,16 @@ class Regression:
         setup = statements(blocks.get("setup", ""))
         return cls(path, setup, query, blocks["result"], lines.get("Open", ""))
 
-    def reference(self) -> Answer:
+    def reference(self) -> QueryResult:
         """Run the case on the reference interpreter, which ignores indexes."""
         oracle = Oracle(GraphSpec())
         for statement in self.setup:
             if not _SCHEMA.match(statement):
                 oracle.graph = run(oracle.graph, statement).graph
         oracle.number_by_id()
-        return oracle.ask(self.query.text, writes=self.query.writes)
+        return oracle.run_query(self.query.text, writes=self.query.writes)
 
-    def engine(self) -> Answer:
+    def engine(self) -> QueryResult:
         engine = Engine()
         try:
             for statement in self.setup:
@@ -73,7 +73,7 @@ class Regression:
             engine.number_by_id()
             if self.query.writes:
                 return engine.write(self.query.text)
-            return engine.ask(self.query.text)
+            return engine.run_query(self.query.text)
         finally:
             engine.close()
 
@@ -95,7 +95,7 @@ def load_all() -> list[Regression]:
     return [Regression.read(path) for path in sorted(HERE.glob("*.md"))]
 
 
-def page(title: str, note: str, setup: list[str], query: Query, reference: Answer) -> str:
+def page(title: str, note: str, setup: list[str], query: Query, reference: QueryResult) -> str:
     """The text of a new case."""
     lines = [f"# {title}", note, ""]
     if query.ordered:

@@ -78,11 +78,11 @@ def test_a_point_read_runs_row_by_row(database: samyama.Database) -> None:
 
 @pytest.mark.skipif(os.cpu_count() == 1, reason="the machine has no spare core")
 def test_the_profile_counts_threads(database: samyama.Database) -> None:
-    one, several = (
+    single, several = (
         profiled(database.execute, f"CYPHER runtime={name} {QUERIES[0]}")[1]["args"]["Threads"]
         for name in ("pipelined", "parallel")
     )
-    assert one == 1 < several
+    assert single == 1 < several
 
 
 def test_all_rows_before_an_error_arrive_once(database: samyama.Database) -> None:
@@ -132,9 +132,9 @@ def test_a_large_read_uses_columns_and_stays_serializable() -> None:
         rows, profile = profiled(transaction.run, "MATCH (a:A) WHERE a.i % 35000 = 0 RETURN a.i")
         assert (rows, profile["args"]["runtime"]) == (["(35000,)", "(70000,)", "(0,)"], "PIPELINED")
         database.execute("MATCH (a) WHERE id(a) = 69999 SET a.i = 1").consume()
-        with pytest.raises(SamyamaError) as refused:
+        with pytest.raises(SamyamaError) as raised:
             transaction.commit()
-        assert refused.value.retryable
+        assert raised.value.retryable
 
 
 def test_an_invalid_split_argument_fails_identically_in_all_runtimes(

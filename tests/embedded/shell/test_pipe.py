@@ -32,8 +32,8 @@ def test_statements_are_read_from_stdin() -> None:
 
 def test_a_new_database_is_announced_and_never_created_among_other_files(tmp_path: Path) -> None:
     assert "creating a new one" in shell("--path", str(tmp_path / "graph"), "-c", "RETURN 1").stderr
-    refused = shell("--path", str(tmp_path), "-c", "RETURN 1")
-    assert (refused.returncode, [one.name for one in tmp_path.iterdir()]) == (4, ["graph"])
+    rejected = shell("--path", str(tmp_path), "-c", "RETURN 1")
+    assert (rejected.returncode, [path.name for path in tmp_path.iterdir()]) == (4, ["graph"])
 
 
 def test_diagnostics_go_to_stderr() -> None:
@@ -51,7 +51,7 @@ def test_the_first_failure_stops_the_script_and_is_located() -> None:
 
 
 @pytest.mark.parametrize(
-    ("arguments", "code", "said"),
+    ("arguments", "code", "message"),
     [
         (("bolt://127.0.0.1:1", "-c", "RETURN 1"), 3, "127.0.0.1:1"),
         (("http://127.0.0.1", "-c", "RETURN 1"), 2, "neo4j:// or bolt://"),
@@ -71,10 +71,12 @@ def test_the_first_failure_stops_the_script_and_is_located() -> None:
         ((*MEMORY, "-c", "RETURN $x", "--param", "x => "), 2, "usage: :param"),
     ],
 )
-def test_exit_codes_identify_the_failure(arguments: tuple[str, ...], code: int, said: str) -> None:
+def test_exit_codes_identify_the_failure(
+    arguments: tuple[str, ...], code: int, message: str
+) -> None:
     done = shell(*arguments)
     assert done.returncode == code, done.stderr
-    assert said in done.stderr
+    assert message in done.stderr
     assert "Traceback" not in done.stderr
 
 

@@ -238,14 +238,14 @@ def test_a_user_without_a_home_database_changes_the_password_and_begins_in_syste
 ) -> None:
     with Cluster(1, settings={"security": {"authentication": "on"}}) as cluster:
         (node,) = cluster
-        told = wait_until("it", lambda: re.search(r"with the password (\S+)", node.log_text()))
-        with cluster.driver(node, auth=("neo4j", told[1])) as driver:
+        match = wait_until("it", lambda: re.search(r"with the password (\S+)", node.log_text()))
+        with cluster.driver(node, auth=("neo4j", match[1])) as driver:
             for command in (
                 "ALTER CURRENT USER SET PASSWORD FROM $old TO 'of the admin'",
                 "CREATE USER ada SET PASSWORD 'only at first'",
                 "DROP DATABASE neo4j",
             ):
-                driver.execute_query(command, old=told[1], database_="system")
+                driver.execute_query(command, old=match[1], database_="system")
         (tmp_path / "password").write_text("only at first")
         login = ("--user", "ada", "--password-file", str(tmp_path / "password"))
         with open_shell(tmp_path, node.neo4j_uri, *login) as terminal:

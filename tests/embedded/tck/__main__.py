@@ -13,8 +13,8 @@ from pathlib import Path
 import click
 from tests.embedded.tck.adapter import Adapter
 from tests.embedded.tck.embedded import Embedded
-from tests.embedded.tck.judge import judge
 from tests.embedded.tck.report import Outcomes, side_by_side, summary, write_json
+from tests.embedded.tck.runner import run_scenario
 from tests.embedded.tck.suite import Scenario, Suite, SuiteMissing, find_suite
 from tests.support.paths import ROOT
 
@@ -73,7 +73,7 @@ def _run(
     outcomes: Outcomes = []
     try:
         for scenario in scenarios:
-            verdict = judge(suite, scenario, adapter)
+            verdict = run_scenario(suite, scenario, adapter)
             outcomes.append((scenario, verdict))
             if verbose and not verdict.passed:
                 click.echo(side_by_side(scenario, verdict))

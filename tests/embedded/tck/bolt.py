@@ -1,4 +1,4 @@
-"""The Bolt adapter: Neo4j's driver and a three-node cluster, which is emptied forevery scenario.
+"""The Bolt adapter: Neo4j's driver and a three-node cluster, which is emptied for every scenario.
 
 Scenarios rotate through the nodes, so followers forward writes and serve reads. The state is read from the next
 node, using a bookmark. Procedures are configured at startup, so different procedures need a different cluster.

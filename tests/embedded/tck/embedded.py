@@ -1,4 +1,4 @@
-"""The adapter that opens a fresh database in this process forevery scenario."""
+"""The adapter that opens a fresh database in this process for every scenario."""
 
 from __future__ import annotations
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from pathlib import Path
 
-from tests.embedded.tck.judge import ScenarioVerdict
+from tests.embedded.tck.runner import ScenarioVerdict
 from tests.embedded.tck.suite import Scenario
 from tests.support.reports import write_report
 
@@ -52,9 +52,9 @@ def side_by_side(scenario: Scenario, verdict: ScenarioVerdict) -> str:
         )
     lines.append(f"    {'expected':{half}}| actual")
     for row in range(max(len(left), len(right))):
-        one = left[row] if row < len(left) else ""
+        cell = left[row] if row < len(left) else ""
         other = right[row] if row < len(right) else ""
-        lines.append(f"    {one:{half}}| {other}")
+        lines.append(f"    {cell:{half}}| {other}")
     return "\n".join([*lines, ""])
 
 

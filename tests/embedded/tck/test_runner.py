@@ -13,7 +13,7 @@ import pytest
 from tests.embedded.tck import literals, temporal
 from tests.embedded.tck.adapter import Graph, QueryFailure, State, Table
 from tests.embedded.tck.embedded import Embedded
-from tests.embedded.tck.judge import judge
+from tests.embedded.tck.runner import run_scenario
 from tests.embedded.tck.steps import TableProcedure, read
 from tests.embedded.tck.suite import Scenario, Step, Suite
 from tests.embedded.tck.values import Node, Relationship, key, render
@@ -33,47 +33,47 @@ def suite(tmp_path_factory: pytest.TempPathFactory) -> Suite:
     return Suite(directory)
 
 
-def scenario_called(suite: Suite, name: str) -> Scenario:
+def scenario_named(suite: Suite, name: str) -> Scenario:
     (found,) = suite.scenarios(name=name)
     return found
 
 
-Answer = Table | QueryFailure
+Outcome = Table | QueryFailure
 
 
-class Liar:
+class FaultyAdapter:
     """The embedded adapter, with faults injected into its results and states."""
 
     name = "liar"
 
     def __init__(
         self,
-        answer: Callable[[Answer], Answer] = lambda answer: answer,
+        result: Callable[[Outcome], Outcome] = lambda result: result,
         state: Callable[[State], State] = lambda state: state,
         at: str = "",
     ) -> None:
-        self.answer, self.lie_about_state, self.at = answer, state, at
+        self.result, self.lie_about_state, self.at = result, state, at
 
     @contextmanager
     def open(self, scenario: Scenario, procedures: Sequence[TableProcedure]) -> Iterator[Graph]:
         with Embedded().open(scenario, procedures) as graph:
-            yield _LyingGraph(graph, self)
+            yield _FaultyGraph(graph, self)
 
     def close(self) -> None:
         pass
 
 
-class _LyingGraph:
-    def __init__(self, graph: Graph, liar: Liar) -> None:
+class _FaultyGraph:
+    def __init__(self, graph: Graph, liar: FaultyAdapter) -> None:
         self.graph, self.liar = graph, liar
         self.asked = False
 
-    def execute(self, query: str, parameters: dict[str, Any]) -> Answer:
-        answer = self.graph.execute(query, parameters)
+    def execute(self, query: str, parameters: dict[str, Any]) -> Outcome:
+        result = self.graph.execute(query, parameters)
         if self.liar.at in query and not query.startswith("CREATE (:"):
             self.asked = True
-            return self.liar.answer(answer)
-        return answer
+            return self.liar.result(result)
+        return result
 
     def state(self) -> State:
         state = self.graph.state()
@@ -84,34 +84,34 @@ def test_correct_results_pass(suite: Suite) -> None:
     scenarios = list(suite.scenarios())
     assert len(scenarios) == 7
     for scenario in scenarios:
-        verdict = judge(suite, scenario, Embedded())
+        verdict = run_scenario(suite, scenario, Embedded())
         assert verdict.passed, verdict
 
 
-def cell(row: int, column: int, value: Any) -> Callable[[Answer], Answer]:
-    def lie(answer: Answer) -> Answer:
-        assert isinstance(answer, Table), answer
-        rows = [list(one) for one in answer.rows]
+def cell(row: int, column: int, value: Any) -> Callable[[Outcome], Outcome]:
+    def corrupt(result: Outcome) -> Outcome:
+        assert isinstance(result, Table), result
+        rows = [list(cells) for cells in result.rows]
         rows[row][column] = value
-        return replace(answer, rows=tuple(map(tuple, rows)))
+        return replace(result, rows=tuple(map(tuple, rows)))
 
-    return lie
-
-
-def rows(change: Callable[[tuple[Any, ...]], tuple[Any, ...]]) -> Callable[[Answer], Answer]:
-    def lie(answer: Answer) -> Answer:
-        assert isinstance(answer, Table), answer
-        return replace(answer, rows=change(answer.rows))
-
-    return lie
+    return corrupt
 
 
-def columns(*names: str) -> Callable[[Answer], Answer]:
-    def lie(answer: Answer) -> Answer:
-        assert isinstance(answer, Table), answer
-        return replace(answer, columns=names)
+def rows(change: Callable[[tuple[Any, ...]], tuple[Any, ...]]) -> Callable[[Outcome], Outcome]:
+    def corrupt(result: Outcome) -> Outcome:
+        assert isinstance(result, Table), result
+        return replace(result, rows=change(result.rows))
 
-    return lie
+    return corrupt
+
+
+def columns(*names: str) -> Callable[[Outcome], Outcome]:
+    def corrupt(result: Outcome) -> Outcome:
+        assert isinstance(result, Table), result
+        return replace(result, columns=names)
+
+    return corrupt
 
 
 A = Node(frozenset({"A"}), {"num": 1, "list": [1, 2]})
@@ -119,7 +119,7 @@ B = Node(frozenset({"B"}), {"name": "it's"})
 T = Relationship("T", {"w": 0.5})
 FAULT = QueryFailure("TypeError", "runtime", "InvalidArgumentType", "planted")
 
-LIES: list[tuple[str, str, Callable[[Answer], Answer]]] = [
+FAULTS: list[tuple[str, str, Callable[[Outcome], Outcome]]] = [
     ("scalars", "values", cell(0, 0, 2)),
     ("scalars", "values", cell(0, 0, 1.0)),
     ("scalars", "values", cell(1, 0, 2)),
@@ -168,15 +168,15 @@ LIES: list[tuple[str, str, Callable[[Answer], Answer]]] = [
 ]
 
 
-@pytest.mark.parametrize(("name", "wrong", "lie"), LIES)
+@pytest.mark.parametrize(("name", "wrong", "corrupt"), FAULTS)
 def test_an_injected_wrong_result_is_caught(
-    suite: Suite, name: str, wrong: str, lie: Callable[[Answer], Answer]
+    suite: Suite, name: str, wrong: str, corrupt: Callable[[Outcome], Outcome]
 ) -> None:
-    assert judge(suite, scenario_called(suite, name), Liar(lie)).wrong == wrong
+    assert run_scenario(suite, scenario_named(suite, name), FaultyAdapter(corrupt)).wrong == wrong
 
 
 @pytest.mark.parametrize(
-    ("name", "lie"),
+    ("name", "corrupt"),
     [
         ("scalars", cell(0, 0, 1)),
         ("entities", rows(lambda found: found[::-1])),
@@ -184,47 +184,50 @@ def test_an_injected_wrong_result_is_caught(
     ],
 )
 def test_permitted_differences_pass(
-    suite: Suite, name: str, lie: Callable[[Answer], Answer]
+    suite: Suite, name: str, corrupt: Callable[[Outcome], Outcome]
 ) -> None:
-    assert judge(suite, scenario_called(suite, name), Liar(lie)).passed
+    assert run_scenario(suite, scenario_named(suite, name), FaultyAdapter(corrupt)).passed
 
 
 @pytest.mark.parametrize("name", ["scalars", "writes", "an error"])
 @pytest.mark.parametrize("kind", ["nodes", "relationships", "labels", "properties"])
 @pytest.mark.parametrize("more", [True, False])
 def test_an_injected_side_effect_is_caught(suite: Suite, name: str, kind: str, more: bool) -> None:
-    def lie(state: State) -> State:
+    def corrupt(state: State) -> State:
         found = sorted(getattr(state, kind), key=repr)
         return replace(state, **{kind: frozenset([*found, "planted"] if more else found[1:])})
 
     # An error implies that nothing was changed, although no step says so.
-    assert judge(suite, scenario_called(suite, name), Liar(state=lie)).wrong == "side effects"
+    assert (
+        run_scenario(suite, scenario_named(suite, name), FaultyAdapter(state=corrupt)).wrong
+        == "side effects"
+    )
 
 
 def test_a_wrong_control_query_result_is_caught(suite: Suite) -> None:
-    liar = Liar(cell(0, 0, 2), at="(c:C)")
-    assert judge(suite, scenario_called(suite, "writes"), liar).wrong == "values"
+    liar = FaultyAdapter(cell(0, 0, 2), at="(c:C)")
+    assert run_scenario(suite, scenario_named(suite, "writes"), liar).wrong == "values"
 
 
 def test_an_unexpected_error_is_caught(suite: Suite) -> None:
-    scenario = scenario_called(suite, "an error")
-    unjudged = replace(scenario, steps=scenario.steps[:-1])
-    assert judge(suite, unjudged, Embedded()).wrong == "unexpected error"
+    scenario = scenario_named(suite, "an error")
+    unchecked = replace(scenario, steps=scenario.steps[:-1])
+    assert run_scenario(suite, unchecked, Embedded()).wrong == "unexpected error"
 
 
 def test_a_failed_setup_is_reported(suite: Suite) -> None:
     broken = Step("having executed:", "CREATE (:A", ())
-    scenario = scenario_called(suite, "scalars")
+    scenario = scenario_named(suite, "scalars")
     assert (
-        judge(suite, replace(scenario, steps=(broken, *scenario.steps)), Embedded()).wrong
+        run_scenario(suite, replace(scenario, steps=(broken, *scenario.steps)), Embedded()).wrong
         == "set-up"
     )
 
 
 def test_an_unknown_step_is_reported(suite: Suite) -> None:
     unknown = Step("the moon should be full", None, ())
-    scenario = scenario_called(suite, "scalars")
-    verdict = judge(suite, replace(scenario, steps=(*scenario.steps, unknown)), Embedded())
+    scenario = scenario_named(suite, "scalars")
+    verdict = run_scenario(suite, replace(scenario, steps=(*scenario.steps, unknown)), Embedded())
     assert not verdict.passed
     assert "the moon should be full" in verdict.actual
 

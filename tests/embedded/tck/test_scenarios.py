@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 from tests.embedded.tck.embedded import Embedded
-from tests.embedded.tck.judge import judge
 from tests.embedded.tck.report import side_by_side
+from tests.embedded.tck.runner import run_scenario
 from tests.embedded.tck.suite import SUITE_SIZE, Scenario, SuiteMissing, find_suite
 
 try:
@@ -22,5 +22,5 @@ def test_no_scenario_is_missing() -> None:
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.id)
 def test_scenario(scenario: Scenario) -> None:
-    verdict = judge(SUITE, scenario, Embedded())
+    verdict = run_scenario(SUITE, scenario, Embedded())
     assert verdict.passed, side_by_side(scenario, verdict)

@@ -37,7 +37,7 @@ def test_show_reports_origins(tmp_path: Path) -> None:
     assert json.loads(samyama("config", "show", "--json", cwd=tmp_path).stdout)["node"]["id"] == 1
 
 
-def test_check_accepts_warns_and_refuses(tmp_path: Path) -> None:
+def test_check_accepts_warns_and_rejects(tmp_path: Path) -> None:
     good = samyama("config", "check", cwd=tmp_path)
     assert (good.returncode, good.stdout.splitlines()[-1]) == (0, "accepted: defaults only")
     assert "standalone node" in good.stdout
@@ -48,7 +48,7 @@ def test_check_accepts_warns_and_refuses(tmp_path: Path) -> None:
     assert "node.id: Expected `int`, got `str` (set by SAMYAMA_NODE__ID)" in wrong.stderr
 
 
-def test_check_refuses_what_the_server_would_refuse(tmp_path: Path) -> None:
+def test_check_rejects_what_the_server_would_refuse(tmp_path: Path) -> None:
     file = tmp_path / "procedures.toml"
     checked = samyama("config", "check", cwd=tmp_path, SAMYAMA_PROCEDURES__FILE=str(file))
     assert checked.returncode == 2
@@ -63,13 +63,11 @@ def test_check_warns_of_unreachable_addresses(tmp_path: Path) -> None:
     }
     checked = samyama("config", "check", cwd=tmp_path, **everywhere)
     assert "advertise.bolt: 0.0.0.0:7687 is a wildcard" in checked.stdout
-    mended = samyama(
-        "config", "check", cwd=tmp_path, SAMYAMA_ADVERTISE__BOLT="h:7687", **everywhere
-    )
-    assert "advertise.bolt" not in mended.stdout
+    fixed = samyama("config", "check", cwd=tmp_path, SAMYAMA_ADVERTISE__BOLT="h:7687", **everywhere)
+    assert "advertise.bolt" not in fixed.stdout
     assert "standalone node" not in checked.stdout
     alone = samyama("config", "check", cwd=tmp_path, **everywhere | {"SAMYAMA_CLUSTER__JOIN": "[]"})
-    assert "advertise.bolt" not in alone.stdout, "clients are told the address by which they came"
+    assert "advertise.bolt" not in alone.stdout, "clients get the address they connected to"
 
 
 def ports() -> list[str]:
@@ -100,7 +98,7 @@ def test_an_invalid_directory_is_reported(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("arguments", "said"),
+    ("arguments", "message"),
     [
         (["--member", "one,peer=x"], "expected ID,peer=HOST:PORT"),
         (["--member", "1,peer=127.0.0.1:1,bolt=127.0.0.1:2,web=x"], "cluster.members"),
@@ -109,10 +107,12 @@ def test_an_invalid_directory_is_reported(tmp_path: Path) -> None:
         (["--config", "nowhere.toml"], "nowhere.toml: cannot be read"),
     ],
 )
-def test_an_invalid_command_line_is_rejected(tmp_path: Path, arguments: list[str], said: str) -> None:
+def test_an_invalid_command_line_is_rejected(
+    tmp_path: Path, arguments: list[str], message: str
+) -> None:
     done = samyama("server", *arguments, cwd=tmp_path)
     assert done.returncode == Exit.USAGE
-    assert said in done.stderr
+    assert message in done.stderr
     assert "Traceback" not in done.stderr
 
 

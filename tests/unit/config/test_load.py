@@ -47,7 +47,7 @@ def test_environment_variables_are_parsed_by_setting_type() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "message"),
     [
         ("[raft]\nheartbeat_intervall_ms = 1", "did you mean `raft.heartbeat_interval_ms`?"),
         ("[rafd]\nx = 1", "no section `rafd`; did you mean `raft`?"),
@@ -110,13 +110,11 @@ def test_environment_variables_are_parsed_by_setting_type() -> None:
         ),
     ],
 )
-def test_errors_include_the_key_and_origin(
-    tmp_path: Path, text: str, said: str
-) -> None:
+def test_errors_include_the_key_and_origin(tmp_path: Path, text: str, message: str) -> None:
     file = write(tmp_path, text)
     with pytest.raises(ConfigError) as caught:
         load(file, {})
-    assert said in str(caught.value)
+    assert message in str(caught.value)
 
 
 def test_an_invalid_variable_is_reported() -> None:
@@ -134,7 +132,7 @@ def test_a_missing_file_is_an_error_unless_it_is_the_default(
 
 
 @pytest.mark.parametrize(
-    ("members", "said"),
+    ("members", "message"),
     [
         (MEMBERS[:2], "2 members; a cluster has 1, 3, 5 or 7"),
         ([MEMBERS[0], MEMBERS[0], MEMBERS[1]], "duplicate node id"),
@@ -144,7 +142,7 @@ def test_a_missing_file_is_an_error_unless_it_is_the_default(
         ([{"id": 1}, *MEMBERS[1:]], "cluster.members: "),
     ],
 )
-def test_an_invalid_member_list_is_rejected(members: list[object], said: str) -> None:
+def test_an_invalid_member_list_is_rejected(members: list[object], message: str) -> None:
     with pytest.raises(ConfigError) as caught:
         load(None, {}, {"cluster.members": members})
-    assert said in str(caught.value)
+    assert message in str(caught.value)

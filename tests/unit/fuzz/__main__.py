@@ -34,7 +34,7 @@ def main(minutes: float, texts: int | None, seed: int, findings: int, report: Pa
         choices = Choices(Seeded(seed * 1_000_003 + number))
         number += 1
         try:
-            counts["parsed" if check_text(text_of(choices)) else "refused"] += 1
+            counts["parsed" if check_text(text_of(choices)) else "rejected"] += 1
         except BrokenProperty as found:
             counts["broken"] += 1
             broken.append(_shown(_reduced(choices, found)))
@@ -62,7 +62,7 @@ def main(minutes: float, texts: int | None, seed: int, findings: int, report: Pa
 def _line(number: int, counts: Counter[str], seconds: float) -> str:
     return (
         f"{number:,} texts, {number / max(seconds, 0.001):,.0f}/s, {counts['parsed']:,} parsed, "
-        f"{counts['refused']:,} refused, {counts['broken']:,} broken, {seconds:,.0f} s"
+        f"{counts['rejected']:,} rejected, {counts['broken']:,} broken, {seconds:,.0f} s"
     )
 
 

@@ -71,7 +71,7 @@ def _guarded(text: str, function: Callable[[str], object], name: str) -> object 
 
 def _check_error(text: str, error: CypherError) -> None:
     if not 0 <= error.offset <= len(text):
-        raise BrokenProperty(f"the error stands at {error.offset}, the text has {len(text)}", text)
+        raise BrokenProperty(f"the error is at {error.offset}, the text has {len(text)}", text)
     before = text[: error.offset]
     line, column = before.count("\n") + 1, len(before) - (before.rfind("\n") + 1) + 1
     if (error.line, error.column) != (line, column):

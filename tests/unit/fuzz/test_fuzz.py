@@ -112,7 +112,7 @@ def test_violations_are_reported() -> None:
 
     error = CypherError.__new__(CypherError)
     error.offset, error.line, error.column = 7, 1, 8
-    with pytest.raises(BrokenProperty, match="stands at 7"):
+    with pytest.raises(BrokenProperty, match="is at 7"):
         properties._check_error("abc", error)
 
     def fails(_: str) -> None:

@@ -65,13 +65,15 @@ def test_a_query_and_a_graph_are_reduced_to_what_matters() -> None:
         for seed in range(200)
         if "UNWIND" in (text := generate_query(Choices(Seeded(seed))).text) and len(text) > 300
     )
-    small = reduce_query(text, lambda one: "UNWIND" in one)
+    small = reduce_query(text, lambda candidate: "UNWIND" in candidate)
     assert len(small) < 40
     graph = next(
         graph
         for seed in range(200)
         if len((graph := generate_graph(Choices(Seeded(seed)))).relationships) > 5
     )
-    least = reduce_graph(graph, lambda one: any(r.type == "S" for r in one.relationships))
+    least = reduce_graph(
+        graph, lambda candidate: any(r.type == "S" for r in candidate.relationships)
+    )
     assert len(least.nodes) <= 2
     assert len(least.relationships) == 1

@@ -5,9 +5,9 @@ from __future__ import annotations
 import zlib
 
 import pytest
-from tests.embedded.tck.judge import judge
 from tests.embedded.tck.reference import Reference
 from tests.embedded.tck.report import side_by_side
+from tests.embedded.tck.runner import run_scenario
 from tests.embedded.tck.suite import Scenario, SuiteMissing, find_suite
 
 try:
@@ -25,6 +25,7 @@ def test_the_reference_passes_the_sample(folder: str) -> None:
     failures = [
         side_by_side(scenario, verdict)
         for scenario in SUITE.scenarios(folder)
-        if in_sample(scenario) and not (verdict := judge(SUITE, scenario, Reference())).passed
+        if in_sample(scenario)
+        and not (verdict := run_scenario(SUITE, scenario, Reference())).passed
     ]
     assert not failures, "\n\n".join(failures)

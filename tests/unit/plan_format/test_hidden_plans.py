@@ -31,14 +31,16 @@ CATALOG = Catalog(
 
 
 def test_the_plan_fixtures_are_up_to_date(update: bool) -> None:
-    made = [
+    compiled = [
         compile_plan(text, catalog=CATALOG, registry=built_in())
         for text in QUERIES.read_text("utf-8").splitlines()
     ]
     if update:
-        PLANS.write_text("".join(f"{plan.encode(one).hex()}\n" for one in made))
-    kept = PLANS.read_text().splitlines()
-    assert kept == [plan.encode(one).hex() for one in made], "run this test with --update"
-    operators = " ".join(map(repr, made))
+        PLANS.write_text("".join(f"{plan.encode(encoded).hex()}\n" for encoded in compiled))
+    fixture = PLANS.read_text().splitlines()
+    assert fixture == [plan.encode(encoded).hex() for encoded in compiled], (
+        "run this test with --update"
+    )
+    operators = " ".join(map(repr, compiled))
     for name in ("NodeIndexSeek", "CountStore", "ShortestPath", "VarLengthExpand"):
         assert name in operators, f"no query uses {name}"

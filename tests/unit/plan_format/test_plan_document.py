@@ -39,7 +39,7 @@ def test_the_bytes_round_trip() -> None:
 
 
 def test_an_unknown_field_is_named() -> None:
-    """Python refuses it as Rust does."""
+    """Python rejects it as Rust does."""
     document = msgspec.msgpack.decode(p.encode(every_kind.plan()))
     document["root"]["surprise"] = 1
     with pytest.raises(msgspec.ValidationError, match="surprise"):

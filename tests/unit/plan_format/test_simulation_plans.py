@@ -33,17 +33,21 @@ def texts() -> list[Path]:
 
 @pytest.mark.parametrize("path", texts(), ids=lambda path: path.stem)
 def test_the_plan_is_up_to_date(path: Path, update: bool) -> None:
-    made = plan.encode(compile_plan(path.read_text("utf-8").strip(), catalog=CATALOG))
-    kept = path.with_suffix(".plan")
+    compiled = plan.encode(compile_plan(path.read_text("utf-8").strip(), catalog=CATALOG))
+    fixture = path.with_suffix(".plan")
     if update:
-        kept.write_bytes(made)
-    assert kept.exists(), f"{kept.name} is missing: run this test with --update"
-    assert kept.read_bytes() == made, f"{kept.name} is out of date: run this test with --update"
+        fixture.write_bytes(compiled)
+    assert fixture.exists(), f"{fixture.name} is missing: run this test with --update"
+    assert fixture.read_bytes() == compiled, (
+        f"{fixture.name} is out of date: run this test with --update"
+    )
 
 
 def test_every_plan_has_its_text_and_every_register_statement_uses_the_index() -> None:
     names = {path.stem for path in texts()}
     assert {path.stem for path in PLANS.glob("*.plan")} == names
     for name in ("get", "compare_and_set"):
-        made = compile_plan((PLANS / f"{name}.cypher").read_text("utf-8").strip(), catalog=CATALOG)
-        assert "IndexSeek" in repr(made), f"{name} scans where the simulation means it to seek"
+        compiled = compile_plan(
+            (PLANS / f"{name}.cypher").read_text("utf-8").strip(), catalog=CATALOG
+        )
+        assert "IndexSeek" in repr(compiled), f"{name} scans where the simulation means it to seek"

@@ -73,7 +73,12 @@ def test_every_kind_of_statement() -> None:
     classes = [kind for _, kind in inspect.getmembers(ast, inspect.isclass)]
     kinds = {kind for kind in classes if issubclass(kind, ast.Clause | ast.Command)}
     # A base class counts as used together with any of its subclasses.
-    used = {kind for one in statements() for node in walk(one) for kind in type(node).__mro__}
+    used = {
+        kind
+        for statement in statements()
+        for node in walk(statement)
+        for kind in type(node).__mro__
+    }
     assert_covered(
         "Clauses and commands",
         {kind.__name__ for kind in kinds},

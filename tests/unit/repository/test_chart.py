@@ -42,7 +42,7 @@ def test_new_reports_become_runs_in_the_order_of_their_sizes() -> None:
     assert found == [("0.05 M", 1, "a"), ("10 M", 4, "b")]
 
 
-def test_a_report_with_a_failed_query_is_refused() -> None:
+def test_a_report_with_a_failed_query_is_rejected() -> None:
     with pytest.raises(ValueError, match="b was not measured"):
         chart.table([report(1_000_000, a=8, b=None)])
 

@@ -84,7 +84,7 @@ def test_there_are_no_unfinished_work_markers(word: str) -> None:
         for number, line in enumerate(path.read_text("utf-8").splitlines(), 1)
         if word in line
     ]
-    assert not found, f"`{word}` stands in {found}"
+    assert not found, f"`{word}` appears in {found}"
 
 
 def test_no_machine_path_is_committed() -> None:

@@ -36,7 +36,7 @@ def codes_in(file: Path) -> list[str]:
 
 
 def test_every_code_has_its_row() -> None:
-    table = {one.full for one in ERROR_CODES}
+    table = {entry.full for entry in ERROR_CODES}
     # Only the client raises the first, and only Neo4j sends the second.
     assert {code for file in source_files() for code in codes_in(file)} == table | {
         codes.COMMUNICATION_ERROR,
@@ -51,13 +51,13 @@ def test_python_code_uses_named_status_codes() -> None:
 
 
 def test_rows_are_unique_and_described() -> None:
-    names = [one.code for one in ERROR_CODES]
+    names = [entry.code for entry in ERROR_CODES]
     assert len(names) == len(set(names))
-    for one in ERROR_CODES:
-        assert one.meaning.endswith("."), one.code
-        assert one.advice.endswith("."), one.code
-        assert all(re.fullmatch(r"[0-9A-Z]{5}", status) for status in one.gql.split()), one.code
-        assert one.is_retried == (one.raised_as in ("TransientError", "Unavailable"))
+    for entry in ERROR_CODES:
+        assert entry.meaning.endswith("."), entry.code
+        assert entry.advice.endswith("."), entry.code
+        assert all(re.fullmatch(r"[0-9A-Z]{5}", status) for status in entry.gql.split()), entry.code
+        assert entry.is_retried == (entry.raised_as in ("TransientError", "Unavailable"))
 
 
 @pytest.mark.parametrize(
@@ -81,7 +81,7 @@ def test_rows_are_unique_and_described() -> None:
     ],
 )
 def test_codes_and_their_statuses_are_as_listed(query: str, code: str) -> None:
-    row = next(one for one in ERROR_CODES if one.code == code)
+    row = next(entry for entry in ERROR_CODES if entry.code == code)
     with samyama.open() as db, pytest.raises(SamyamaError) as caught:
         db.execute(query)
     assert caught.value.code == row.full

@@ -27,7 +27,7 @@ def test_all_lists_the_public_names(name: str) -> None:
     module = importlib.import_module(name)
     assert sorted(module.__all__, key=lambda n: (n[0] == "_", n.lower())) == sorted(
         set(module.__all__), key=lambda n: (n[0] == "_", n.lower())
-    ), "a name stands twice"
+    ), "duplicate name"
     for member in module.__all__:
         value = getattr(module, member)
         assert member.startswith("__") or value.__doc__, f"{name}.{member} has no docstring"

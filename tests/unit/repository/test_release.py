@@ -27,7 +27,7 @@ def test_the_notes_are_the_section_of_the_version() -> None:
 
 
 @pytest.mark.parametrize(("tag", "reason"), [("v0.2.0", "the tag is"), ("v0.3.0", "no notes")])
-def test_a_release_that_is_not_prepared_is_refused(tag: str, reason: str) -> None:
+def test_a_release_that_is_not_prepared_is_rejected(tag: str, reason: str) -> None:
     with pytest.raises(ValueError, match=reason):
         release_notes(tag, "0.3.0", CHANGELOG)
 

@@ -23,7 +23,7 @@ def test_failed_tests_are_named_last(capsys: pytest.CaptureFixture[str]) -> None
     assert step.main(["A", "sh", "-c", f"echo '{output}'; exit 1", "--and", "B", "true"]) == 1
     last = capsys.readouterr().out.splitlines()[-3:]
     assert last[0].endswith("B: done")
-    assert last[1:] == [f"A: {one}" for one in failures]
+    assert last[1:] == [f"A: {failure}" for failure in failures]
 
 
 def test_steps_run_in_parallel_and_log_plain_lines(

@@ -22,7 +22,7 @@ HERE = Path(__file__).parent
 SCRIPTS = sorted(HERE.glob("*.md"))
 
 
-def answer(query: str) -> Block:
+def outcome_block(query: str) -> Block:
     try:
         statement = parse(query)
         types = analyse(query, statement, built_in(), {}).types
@@ -35,7 +35,7 @@ def answer(query: str) -> Block:
 
 def run(block: Block) -> list[Block]:
     """Return a query with its current result."""
-    return [block, answer(block.text.rstrip())] if block.language == "cypher" else [block]
+    return [block, outcome_block(block.text.rstrip())] if block.language == "cypher" else [block]
 
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)
@@ -45,4 +45,4 @@ def test_script(path: Path, update: bool) -> None:
 
 def test_the_scripts_have_enough_examples() -> None:
     errors = sum(path.read_text("utf-8").count("```error") for path in SCRIPTS)
-    assert errors >= 100, "the gallery of wrong queries shrinks"
+    assert errors >= 100, "too few invalid queries"

@@ -80,9 +80,9 @@ pub fn peer() -> Vec<Vec<u8>> {
         Request::Vote { vote, last: Some(id), transfer: false },
         Request::SnapshotChunk(SnapshotChunk { vote, name: "name".into(), offset: 0, total: 24, data }),
     ];
-    let answers = [Response::Rejected("why".into()), Response::AppendHigherVote(vote)];
+    let responses = [Response::Rejected("why".into()), Response::AppendHigherVote(vote)];
     let requests = requests.iter().map(|request| framed(&request.encode(), false));
-    requests.chain(answers.iter().map(|answer| framed(&answer.encode(), true))).collect()
+    requests.chain(responses.iter().map(|response| framed(&response.encode(), true))).collect()
 }
 
 /// Returns effects that make a small graph with two indexes, and change it.

@@ -275,10 +275,10 @@ def partition(demo: Demo) -> None:
     demo.say(
         f"[green]The majority[/green] has node {new.id} as leader and wrote after {serving_ms:.0f} ms."
     )
-    refused = query_node(demo, old, "CREATE (:Note {text: 'written by the minority'})")
-    demo.say(f"[yellow]The minority[/yellow], asked to write: {refused}")
-    unread = query_node(demo, old, "MATCH (n:Note) RETURN count(n) AS notes")
-    demo.say(f"[yellow]The minority[/yellow], asked to read: {unread}")
+    write_outcome = query_node(demo, old, "CREATE (:Note {text: 'written by the minority'})")
+    demo.say(f"[yellow]The minority[/yellow], asked to write: {write_outcome}")
+    read_outcome = query_node(demo, old, "MATCH (n:Note) RETURN count(n) AS notes")
+    demo.say(f"[yellow]The minority[/yellow], asked to read: {read_outcome}")
     stale = query_node(
         demo, old, "MATCH (n:Note) RETURN count(n) AS notes", {"samyama.read": "stale"}
     )
@@ -286,8 +286,8 @@ def partition(demo: Demo) -> None:
         f"[yellow]The minority[/yellow], asked for a stale read (samyama.read = stale): {stale} notes"
     )
     check(stale == 0, "a stale read of the minority saw the majority's write")
-    check(isinstance(refused, str), "the minority acknowledged a write")
-    check(isinstance(unread, str), "the minority answered a linearizable read")
+    check(isinstance(write_outcome, str), "the minority acknowledged a write")
+    check(isinstance(read_outcome, str), "the minority served a linearizable read")
     cluster.heal()
     cluster.wait_converged()
     texts = [record["text"] for record in demo.run("MATCH (n:Note) RETURN n.text AS text")]

@@ -94,7 +94,9 @@ class Seeder:
             status.id for status in map(_status, self.members) if status and status.memory_is_full
         ]
 
-    def wait_for_replicas(self, name: str, fingerprint: str, progress: Callable[[str], None]) -> None:
+    def wait_for_replicas(
+        self, name: str, fingerprint: str, progress: Callable[[str], None]
+    ) -> None:
         """Wait until every member that should host a new database has it. Raises: Unfinished, TimeoutError."""
         for _ in Poll(self._timeout_s):
             statuses = {member: _status(member) for member in self.members}

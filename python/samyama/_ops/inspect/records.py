@@ -136,10 +136,10 @@ class Checkpoint(msgspec.Struct, frozen=True):
             case Kind.truncation, (LogId() | None) as keep:
                 shorter = last is not None and (keep is None or keep.index < last.index)
                 return msgspec.structs.replace(self, last=keep if shorter else last)
-            case Kind.state, State(checkpoint=told):
+            case Kind.state, State(checkpoint=declared):
                 # Entries that are repeated follow.
-                last = told.purged if value.is_repeated else told.last
-                return msgspec.structs.replace(told, last=last)
+                last = declared.purged if value.is_repeated else declared.last
+                return msgspec.structs.replace(declared, last=last)
         return self
 
 

@@ -336,7 +336,7 @@ def snapshot_lines(snapshot: Snapshot, content: Content | None) -> Iterator[str]
     yield f"  fingerprint   {header.fingerprint:032x}"
     if content is not None:
         yield (
-            f"  read          all of it: counts and fingerprint fit; {content.tokens} names, {content.indexes} "
+            f"  read          in full: counts and fingerprint match; {content.tokens} names, {content.indexes} "
             f"indexes, {content.constraints} constraints"
         )
 
@@ -382,6 +382,6 @@ def _log_summary(log: Log, names: dict[int, str]) -> Iterator[str]:
         yield from (f"    {line}" for line in _group_summary(group))
     if log.tear is not None:
         yield (
-            f"  torn: {log.tear.bytes} bytes at {log.tear.file}, offset {log.tear.offset}: a write that was not "
-            "finished and never acknowledged; the next start truncates it"
+            f"  torn: {log.tear.bytes} bytes at {log.tear.file}, offset {log.tear.offset}: an incomplete, "
+            "unacknowledged write; the next start truncates it"
         )

@@ -187,9 +187,7 @@ class GraphFile:
         if start[:8] != b"SAMYGRPH":
             raise Damage(self.file, offset, "bad magic number for a graph")
         if (version := int.from_bytes(start[8:], "little")) != 3:
-            raise Damage(
-                self.file, offset + 8, f"unsupported graph version {version} (expected 3)"
-            )
+            raise Damage(self.file, offset + 8, f"unsupported graph version {version} (expected 3)")
         section = self._read_section()
         if section.kind != HEADER:
             raise Damage(self.file, section.offset, "the graph's header is missing")

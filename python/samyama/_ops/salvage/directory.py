@@ -139,7 +139,9 @@ def salvage(
         is_member = knows_others or not identity.initial_member or (source / "PEERS").exists()
         if is_member and not standalone:
             raise Rejected(
-                f"{source} belongs to a cluster member. It has lost entries and votes, so it cannot rejoin. If " "other members have the data, use `samyama cluster replace`. Otherwise, --standalone turns this " "directory into a new single-node cluster, which you can back up"
+                f"{source} belongs to a cluster member. It has lost entries and votes, so it cannot rejoin. If "
+                "other members have the data, use `samyama cluster replace`. Otherwise, --standalone turns this "
+                "directory into a new single-node cluster, which you can back up"
             )
         if not damages and not is_member:
             raise Rejected(f"{source}: no required file is damaged; start the node on it")
@@ -171,7 +173,9 @@ def _not_in_use(source: Path) -> Iterator[None]:
         try:
             fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise Rejected(f"{source}: directory is in use by another process; stop it first") from None
+            raise Rejected(
+                f"{source}: directory is in use by another process; stop it first"
+            ) from None
         yield
 
 

@@ -15,7 +15,7 @@ import org.neo4j.dbms.api.DatabaseManagementServiceBuilder;
  * <p>Arguments: a data directory, and the port. The program prints "ready" when clients can connect, and
  * ends when its standard input is closed, so it never outlives the test that started it. The system
  * property pageCacheMiB sets the size of the page cache, and plugins the directory of APOC. With
- * the property password, clients have to log on as neo4j with it. With httpPort, the server also answers HTTP.
+ * the property password, clients must log in as neo4j with it. With httpPort, the server also serves HTTP.
  */
 public final class ComparisonServer {
     public static void main(String[] arguments) throws Exception {

@@ -43,11 +43,11 @@ class Components:
             raise NoVerdict
         other = generate_graph(Choices(Seeded(choices.below(1 << 20))), 6)
         counts = []
-        asked = []
+        executed = []
         for spec in (bench.spec, other, side_by_side(bench.spec, other)):
-            answer = bench.other(spec).ask(query.text)
-            if answer.error:
+            result = bench.other(spec).run_query(query.text)
+            if result.error:
                 raise NoVerdict
-            asked.append((query.text, answer))
-            counts.append(answer.rows[0][0][1])
-        return None if counts[0] + counts[1] == counts[2] else Fault("rows", asked)
+            executed.append((query.text, result))
+            counts.append(result.rows[0][0][1])
+        return None if counts[0] + counts[1] == counts[2] else Fault("rows", executed)

@@ -60,8 +60,8 @@ class Directions:
         along = dataclasses.replace(step, direction="out", variable=name)
         against = dataclasses.replace(step, direction="in", variable=name, where=_no_loop(name))
         parts = []
-        for one in (along, against):
-            changed = replace_node(tree, step, one)
+        for directed in (along, against):
+            changed = replace_node(tree, step, directed)
             assert isinstance(changed, ast.Query), "the rewrite returns a query"
             parts.append(written(changed, "\n"))
         return sums_up(bench, query, parts)

@@ -38,7 +38,7 @@ def _case(node: ast.Expr) -> ast.Expr:
     return ast.Case(0, 0, None, [ast.Literal(0, 0, True)], [node], None)
 
 
-def _in_other_words(node: ast.Expr) -> list[ast.Expr]:
+def _equivalent(node: ast.Expr) -> list[ast.Expr]:
     found: list[ast.Expr] = [_case(node)]
     match node:
         case ast.Binary(operator=("AND" | "OR") as operator, left=left, right=right):
@@ -75,7 +75,7 @@ class Expressions:
         if not places:
             raise NoVerdict
         place = choices.pick(places)
-        other = choices.pick(_in_other_words(place))
+        other = choices.pick(_equivalent(place))
         changed = replace_node(tree, place, other)
         assert isinstance(changed, ast.Query), "the rewrite returns a query"
         return same(bench, query, [written(changed, "\n")])

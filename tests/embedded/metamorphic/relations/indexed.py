@@ -51,5 +51,5 @@ class Indexed:
         return f"{name}.{key} {operator} {values}"
 
     def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
-        plain, indexed = (engine.ask(query.text) for engine in (bench.engine, bench.indexed))
+        plain, indexed = (engine.run_query(query.text) for engine in (bench.engine, bench.indexed))
         return same_from_both(query, indexed, plain)

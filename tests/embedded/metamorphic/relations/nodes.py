@@ -24,24 +24,24 @@ class Nodes:
 
     def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
         nodes, text = bench.nodes, query.text
-        asked = [
-            (text, ask(text))
-            for ask in (
-                bench.engine.ask,
-                nodes.ask_leader,
-                nodes.ask_leader,
-                nodes.ask_follower,
-                nodes.ask_follower,
+        executed = [
+            (text, run_query(text))
+            for run_query in (
+                bench.engine.run_query,
+                nodes.query_leader,
+                nodes.query_leader,
+                nodes.query_follower,
+                nodes.query_follower,
             )
         ]
-        first = asked[0][1]
-        if all(answer.error for _, answer in asked):
+        first = executed[0][1]
+        if all(result.error for _, result in executed):
             raise NoVerdict
-        for _, answer in asked[1:]:
-            if answer.error != first.error:
-                return Fault("error", [asked[0], (text, answer)])
-            if answer.columns != first.columns:
-                return Fault("columns", [asked[0], (text, answer)])
-            if differ(query, first, answer, ordered=query.ordered):
-                return Fault("rows", [asked[0], (text, answer)])
+        for _, result in executed[1:]:
+            if result.error != first.error:
+                return Fault("error", [executed[0], (text, result)])
+            if result.columns != first.columns:
+                return Fault("columns", [executed[0], (text, result)])
+            if differ(query, first, result, ordered=query.ordered):
+                return Fault("rows", [executed[0], (text, result)])
         return None

@@ -62,5 +62,5 @@ class Partition:
         fault = sums_up(bench, base, parts)
         if fault is not None:
             # Report the query with the predicate.
-            fault.asked[0], fault.asked[1] = fault.asked[1], fault.asked[0]
+            fault.executed[0], fault.executed[1] = fault.executed[1], fault.executed[0]
         return fault

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.embedded.differential.answers import Answer
+from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.bench import Bench
 from tests.embedded.metamorphic.check import Fault, NoVerdict
 from tests.embedded.metamorphic.linear import differ, replace_node, tree_of
@@ -45,27 +45,27 @@ class PlanCache:
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
         tree = tree_of(query)
         literals = _literals(tree)
-        asked: list[tuple[str, Answer]] = [(query.text, bench.engine.ask(query.text))]
-        asked.append((query.text, bench.engine.ask(query.text)))
+        executed: list[tuple[str, QueryResult]] = [(query.text, bench.engine.run_query(query.text))]
+        executed.append((query.text, bench.engine.run_query(query.text)))
         spaced = "/* again */ " + query.text.replace("\n", "  \n\t")
-        asked.append((spaced, bench.engine.ask(spaced)))
+        executed.append((spaced, bench.engine.run_query(spaced)))
         if literals:
             text, parameters = self._with_parameters(tree, choices, literals)
-            asked.append((f"{text}\n// {parameters}", bench.engine.ask(text, parameters)))
+            executed.append((f"{text}\n// {parameters}", bench.engine.run_query(text, parameters)))
             # In between, run the same shape with other literals.
-            bench.engine.ask(self._with_others(tree, literals))
-            asked.append((query.text, bench.engine.ask(query.text)))
-        first = asked[0][1]
-        if all(answer.error for _, answer in asked):
+            bench.engine.run_query(self._with_others(tree, literals))
+            executed.append((query.text, bench.engine.run_query(query.text)))
+        first = executed[0][1]
+        if all(result.error for _, result in executed):
             raise NoVerdict
-        for text, answer in asked[1:]:
-            if answer.error or first.error:
-                if answer.error != first.error:
-                    return Fault("error", [asked[0], (text, answer)])
-            elif answer.columns != first.columns and "$" not in text:
-                return Fault("columns", [asked[0], (text, answer)])
-            elif differ(query, first, answer, ordered=query.ordered):
-                return Fault("rows", [asked[0], (text, answer)])
+        for text, result in executed[1:]:
+            if result.error or first.error:
+                if result.error != first.error:
+                    return Fault("error", [executed[0], (text, result)])
+            elif result.columns != first.columns and "$" not in text:
+                return Fault("columns", [executed[0], (text, result)])
+            elif differ(query, first, result, ordered=query.ordered):
+                return Fault("rows", [executed[0], (text, result)])
         return None
 
     def _with_parameters(

@@ -179,16 +179,16 @@ class Replanned:
         )
         seed = choices.below(1 << 16)
         plain, other = (
-            engine.try_write if query.writes else engine.ask
+            engine.try_write if query.writes else engine.run_query
             for engine in (bench.engine, bench.replanned)
         )
-        answers = [plain(query.text)]
+        results = [plain(query.text)]
         with other_plans(without, seed):
-            answers.append(other(query.text))
-        if all(answer.error for answer in answers):
+            results.append(other(query.text))
+        if all(result.error for result in results):
             raise NoVerdict
-        difference = compare(query, answers[1], answers[0])
+        difference = compare(query, results[1], results[0])
         if difference is None:
             return None
-        asked = [(query.text, answer) for answer in reversed(answers)]
-        return Fault(difference.what, asked)
+        executed = [(query.text, result) for result in reversed(results)]
+        return Fault(difference.what, executed)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from tests.embedded.differential.answers import Answer, Engine
+from tests.embedded.differential.results import Engine, QueryResult
 from tests.embedded.metamorphic.bench import Bench
 from tests.embedded.metamorphic.check import Fault
 from tests.embedded.metamorphic.linear import same_from_both
@@ -85,8 +85,10 @@ class Rules:
         place = {old: new for new, old in enumerate(nodes)}
         relationships = [
             at
-            for at, one in enumerate(spec.relationships)
-            if one.start in place and one.end in place and self.sees("RELATIONSHIPS", [one.type])
+            for at, relationship in enumerate(spec.relationships)
+            if relationship.start in place
+            and relationship.end in place
+            and self.sees("RELATIONSHIPS", [relationship.type])
         ]
         rest = GraphSpec()
         for at in nodes:
@@ -94,10 +96,12 @@ class Rules:
             properties = self.readable("NODES", node.labels, node.properties)
             rest.nodes.append(NodeSpec(node.labels, properties))
         for at in relationships:
-            one = spec.relationships[at]
-            properties = self.readable("RELATIONSHIPS", [one.type], one.properties)
-            ends = place[one.start], place[one.end]
-            rest.relationships.append(RelationshipSpec(one.type, *ends, properties))
+            relationship = spec.relationships[at]
+            properties = self.readable(
+                "RELATIONSHIPS", [relationship.type], relationship.properties
+            )
+            ends = place[relationship.start], place[relationship.end]
+            rest.relationships.append(RelationshipSpec(relationship.type, *ends, properties))
         return rest, nodes, relationships
 
 
@@ -139,22 +143,22 @@ def same_as_without_hidden(
     choices: Choices,
     *,
     set_role: Callable[[str, list[str]], None],
-    ask: Callable[..., Answer],
+    run_query: Callable[..., QueryResult],
     indexes: Sequence[str] = (),
 ) -> Fault | None:
     """Compare a restricted user's result with the result on the visible subgraph.
 
-    ``set_role`` and ``ask`` belong to the database with the whole graph. ``indexes`` are made in the other one.
+    ``set_role`` and ``run_query`` belong to the database with the whole graph. ``indexes`` are made in the other one.
     """
     rules = draw_rules(choices)
     set_role(ROLE, [rule.text for rule in rules.rules])
     if choices.chance(50):
         # The plan that is cached now must not carry the rights of an administrator to the user.
-        ask(query.text)
-    answer = ask(query.text, user=ROLE)
+        run_query(query.text)
+    result = run_query(query.text, user=ROLE)
     rest = visible(bench, rules)
     rest.prepare(indexes)
-    return same_from_both(query, rest.ask(query.text), answer)
+    return same_from_both(query, rest.run_query(query.text), result)
 
 
 class Restricted:
@@ -166,5 +170,5 @@ class Restricted:
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
         engine = bench.engine
         return same_as_without_hidden(
-            bench, query, choices, set_role=engine.set_role, ask=engine.ask
+            bench, query, choices, set_role=engine.set_role, run_query=engine.run_query
         )

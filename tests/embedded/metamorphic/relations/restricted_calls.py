@@ -121,5 +121,10 @@ class RestrictedCalls:
         engine = bench.engine
         engine.prepare(SEARCHES)
         return same_as_without_hidden(
-            bench, query, choices, set_role=engine.set_role, ask=engine.ask, indexes=SEARCHES
+            bench,
+            query,
+            choices,
+            set_role=engine.set_role,
+            run_query=engine.run_query,
+            indexes=SEARCHES,
         )

@@ -22,5 +22,5 @@ class RestrictedNodes:
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
         nodes = bench.nodes
         return same_as_without_hidden(
-            bench, query, choices, set_role=nodes.set_role, ask=nodes.ask_follower
+            bench, query, choices, set_role=nodes.set_role, run_query=nodes.query_follower
         )

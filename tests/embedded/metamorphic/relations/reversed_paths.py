@@ -17,12 +17,12 @@ from tests.support.reference.tree import replace
 
 from samyama._cypher import ast
 
-__all__ = ["ReversedPaths", "turned"]
+__all__ = ["ReversedPaths", "reversed_path"]
 
 _TURNED = {"out": "in", "in": "out"}
 
 
-def turned(path: ast.PathPattern) -> ast.PathPattern | None:
+def reversed_path(path: ast.PathPattern) -> ast.PathPattern | None:
     """Return the reversed path, or None if the reversal is observable."""
     if path.variable or path.shortest or path.selector or path.where or not path.relationships:
         return None
@@ -49,7 +49,7 @@ class ReversedPaths:
             nonlocal found
             if isinstance(node, ast.Quantified):
                 return node
-            other = turned(node) if isinstance(node, ast.PathPattern) else None
+            other = reversed_path(node) if isinstance(node, ast.PathPattern) else None
             found = found or other is not None
             return other
 

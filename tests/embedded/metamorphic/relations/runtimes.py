@@ -26,10 +26,10 @@ class Runtimes:
         names = (choices.pick(("pipelined", "parallel")), "slotted")
         # Both queries must be new. A plan that was cached for an earlier graph may return the rows in another order.
         texts = [f"CYPHER runtime={name} {query.text} /* {next(_NUMBERS)} */" for name in names]
-        columns, rows = answers = [engine.ask(text) for text in texts]
+        columns, rows = results = [engine.run_query(text) for text in texts]
         if rows.error:
             # The column runtime may skip work that cannot change the rows, and so miss an error.
             raise NoVerdict
         if columns.error is None and columns.rows == rows.rows:
             return None
-        return Fault("rows", list(zip(texts, answers, strict=True)))
+        return Fault("rows", list(zip(texts, results, strict=True)))

@@ -44,4 +44,6 @@ class ShuffledGraph:
             kind: {id: back[kind][at] for id, at in numbers.items()}
             for kind, numbers in other.numbers.items()
         }
-        return same_from_both(query, bench.engine.ask(query.text), other.ask(query.text))
+        return same_from_both(
+            query, bench.engine.run_query(query.text), other.run_query(query.text)
+        )

@@ -7,7 +7,7 @@ from collections import Counter
 
 from tests.embedded.metamorphic.bench import Bench
 from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.linear import ask_all, clauses_of, require_linear, tree_of
+from tests.embedded.metamorphic.linear import clauses_of, require_linear, run_all, tree_of
 from tests.embedded.metamorphic.relations.permuted_parts import PermutedParts
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query
@@ -37,16 +37,16 @@ class SplitMatch:
         rest = dataclasses.replace(clause, paths=clause.paths[1:])
         tree.parts[0].clauses = [*clauses[:at], first, rest, *clauses[at + 1 :]]
         texts = [query.text, written(tree, "\n")]
-        answers = ask_all(bench, texts)
-        asked = list(zip(texts, answers, strict=True))
-        if any(answer.error for answer in answers):
+        results = run_all(bench, texts)
+        executed = list(zip(texts, results, strict=True))
+        if any(result.error for result in results):
             # A part may refer to a variable of a later part.
             raise NoVerdict
         bags = any(kind.startswith("bag of") for kind in query.columns.values())
         if bags:
             raise NoVerdict
-        missing = Counter(answers[0].rows) - Counter(answers[1].rows)
-        return Fault("rows", asked) if missing else None
+        missing = Counter(results[0].rows) - Counter(results[1].rows)
+        return Fault("rows", executed) if missing else None
 
 
 def _is_several(clause: ast.Clause) -> bool:

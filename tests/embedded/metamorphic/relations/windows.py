@@ -5,10 +5,10 @@ Only equal rows tie, so each page is deterministic.
 
 from __future__ import annotations
 
-from tests.embedded.differential.answers import Answer
+from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.bench import Bench
 from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.linear import ask_all, clauses_of, differ, tree_of
+from tests.embedded.metamorphic.linear import clauses_of, differ, run_all, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import COMPARABLE, Scope
@@ -44,7 +44,7 @@ class Windows:
             raise NoVerdict
         if len(last.order) < len(last.items):
             raise NoVerdict
-        whole = bench.engine.ask(query.text)
+        whole = bench.engine.run_query(query.text)
         size = choices.between(1, 4)
         count = len(whole.rows) // size + 1
         if whole.error or count > WINDOWS_MAX:
@@ -56,9 +56,9 @@ class Windows:
             assert isinstance(end, ast.Projection), "checked above"
             end.skip, end.limit = ast.Literal(0, 0, number * size), ast.Literal(0, 0, size)
             texts.append(written(tree, "\n"))
-        answers = ask_all(bench, texts)
-        asked = [(query.text, whole), *zip(texts, answers, strict=True)]
-        if any(answer.error for answer in answers):
-            return Fault("error", asked)
-        joined = Answer(whole.columns, [row for answer in answers for row in answer.rows])
-        return Fault("order", asked) if differ(query, whole, joined, ordered=True) else None
+        results = run_all(bench, texts)
+        executed = [(query.text, whole), *zip(texts, results, strict=True)]
+        if any(result.error for result in results):
+            return Fault("error", executed)
+        joined = QueryResult(whole.columns, [row for result in results for row in result.rows])
+        return Fault("order", executed) if differ(query, whole, joined, ordered=True) else None

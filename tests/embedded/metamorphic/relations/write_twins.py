@@ -5,7 +5,7 @@ MERGE is idempotent. CREATE followed by DELETE, a SET to the current value, and 
 
 from __future__ import annotations
 
-from tests.embedded.differential.answers import Answer
+from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.bench import Bench
 from tests.embedded.metamorphic.check import Fault, NoVerdict
 from tests.support.generators.choices import Choices
@@ -56,15 +56,15 @@ class WriteTwins:
         if len(query.clauses) != 2:
             raise NoVerdict
         committed = choices.chance(20)
-        answers: list[Answer] = []
+        results: list[QueryResult] = []
         for text in query.clauses:
             if committed:
                 engine = bench.engine
-                bench.spoiled()
-                answers.append(engine.write(text))
+                bench.invalidate()
+                results.append(engine.write(text))
             else:
-                answers.append(bench.engine.try_write(text))
-        asked = list(zip(query.clauses, answers, strict=True))
-        if any(answer.error for answer in answers):
-            return Fault("error", asked)
-        return Fault("graph", asked) if answers[0].graph != answers[1].graph else None
+                results.append(bench.engine.try_write(text))
+        executed = list(zip(query.clauses, results, strict=True))
+        if any(result.error for result in results):
+            return Fault("error", executed)
+        return Fault("graph", executed) if results[0].graph != results[1].graph else None

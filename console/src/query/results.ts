@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import type { ResultSummary } from "neo4j-driver-lite";
 import { splitStatements } from "../cypher/statements.ts";
 import { invalidateVocabulary } from "../cypher/vocabulary.ts";
-import { fetchRows, database, metadataFor, moment, openSession } from "../server/connection.ts";
+import { fetchRows, database, metadataFor, pointInTime, openSession } from "../server/connection.ts";
 import { asProblem, type Problem } from "../server/errors.ts";
 import { addToHistory } from "./history.ts";
 import { parameters } from "./parameters.ts";
@@ -28,58 +28,58 @@ export interface StatementResult {
   problem?: Problem;
 }
 
-export const answers = signal<StatementResult[]>([]);
+export const results = signal<StatementResult[]>([]);
 export const chosen = signal(0);
 
 export function isRunning(): boolean {
-  return answers.value.some((answer) => answer.state === "running");
+  return results.value.some((result) => result.state === "running");
 }
 
 function begin(statement: string, from: number): StatementResult {
   const key = `${Date.now()}-${Math.random()}`;
-  const asOf = moment.value;
+  const asOf = pointInTime.value;
   return { key, statement, from, asOf, state: "running", columns: [], rows: [], isTruncated: false, elapsedMs: 0 };
 }
 
 /** Sets the time-travel target, and clears the outdated results. */
 export function readAsOf(asOf: string | undefined): void {
-  if (isRunning() || asOf === moment.value) return;
-  moment.value = asOf;
-  answers.value = [];
+  if (isRunning() || asOf === pointInTime.value) return;
+  pointInTime.value = asOf;
+  results.value = [];
   chosen.value = 0;
 }
 
 /** Shows why a script was not run. */
 export function showError(text: string, message: string): void {
-  answers.value = [{ ...begin(text, 0), state: "failed", problem: { code: "", message } }];
+  results.value = [{ ...begin(text, 0), state: "failed", problem: { code: "", message } }];
   chosen.value = 0;
 }
 
 /** Runs a script, stopping at the first failure. */
 export async function run(text: string): Promise<void> {
   if (isRunning()) return;
-  answers.value = [];
+  results.value = [];
   chosen.value = 0;
   addToHistory(text);
   for (const { text: statement, from } of splitStatements(text)) {
     const started = begin(statement, from);
-    answers.value = [...answers.value, started];
-    chosen.value = answers.value.length - 1;
+    results.value = [...results.value, started];
+    chosen.value = results.value.length - 1;
     const ended = await fetchResult(started);
-    answers.value = answers.value.map((answer) => (answer.key === started.key ? ended : answer));
+    results.value = results.value.map((result) => (result.key === started.key ? ended : result));
     if (ended.state === "failed") return;
   }
 }
 
-async function fetchResult(answer: StatementResult): Promise<StatementResult> {
-  const session = openSession(database.value, answer.asOf);
+async function fetchResult(result: StatementResult): Promise<StatementResult> {
+  const session = openSession(database.value, result.asOf);
   const start = performance.now();
-  const ended = { ...answer, rows: [] as unknown[][] };
+  const ended = { ...result, rows: [] as unknown[][] };
   try {
-    const metadata = { console: answer.key, ...metadataFor(answer.asOf) };
-    const result = session.run(answer.statement, parameters.value, { metadata });
-    ended.columns = await result.keys();
-    for await (const record of result) {
+    const metadata = { console: result.key, ...metadataFor(result.asOf) };
+    const stream = session.run(result.statement, parameters.value, { metadata });
+    ended.columns = await stream.keys();
+    for await (const record of stream) {
       ended.rows.push([...record.values()]);
       if (ended.rows.length > ROWS_MAX) {
         ended.rows.pop();
@@ -87,7 +87,7 @@ async function fetchResult(answer: StatementResult): Promise<StatementResult> {
         break;
       }
     }
-    ended.summary = await result.summary();
+    ended.summary = await stream.summary();
     if (ended.summary.counters.containsUpdates()) invalidateVocabulary();
     ended.state = "done";
   } catch (error) {
@@ -102,7 +102,7 @@ async function fetchResult(answer: StatementResult): Promise<StatementResult> {
 
 /** Terminates the running statement on the server. */
 export async function stop(): Promise<void> {
-  const running = answers.value.find((answer) => answer.state === "running");
+  const running = results.value.find((result) => result.state === "running");
   if (!running) return;
   const found = await fetchRows<{ transactionId: string; metaData: { console?: string } }>(
     "SHOW TRANSACTIONS YIELD transactionId, metaData",

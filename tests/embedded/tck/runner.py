@@ -23,7 +23,7 @@ from tests.embedded.tck.steps import (
 from tests.embedded.tck.suite import Scenario, Suite
 from tests.embedded.tck.values import key, render
 
-__all__ = ["ScenarioVerdict", "judge"]
+__all__ = ["ScenarioVerdict", "run_scenario"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,24 +40,24 @@ class ScenarioVerdict:
         return not self.wrong
 
 
-class _Wrong(Exception):
+class _Mismatch(Exception):
     def __init__(self, wrong: str, expected: str, actual: str) -> None:
         super().__init__(wrong)
         self.wrong, self.expected, self.actual = wrong, expected, actual
 
 
-def judge(suite: Suite, scenario: Scenario, adapter: Adapter) -> ScenarioVerdict:
+def run_scenario(suite: Suite, scenario: Scenario, adapter: Adapter) -> ScenarioVerdict:
     """Run a scenario. The verdict captures every failure, including bugs in the runner."""
     trial = None
     try:
         actions = [read(step) for step in scenario.steps]
         procedures = [a.procedure for a in actions if isinstance(a, DefineProcedure)]
         with adapter.open(scenario, procedures) as graph:
-            trial = _Trial(suite, graph)
+            trial = _ScenarioRun(suite, graph)
             for action in actions:
                 trial.do(action)
             trial.end()
-    except _Wrong as found:
+    except _Mismatch as found:
         return ScenarioVerdict(
             found.wrong, trial.query if trial else "", found.expected, found.actual
         )
@@ -69,16 +69,16 @@ def judge(suite: Suite, scenario: Scenario, adapter: Adapter) -> ScenarioVerdict
     return ScenarioVerdict()
 
 
-class _Trial:
+class _ScenarioRun:
     """A running scenario: the last result, the state before it, and whether it was checked."""
 
     def __init__(self, suite: Suite, graph: Graph) -> None:
         self.suite, self.graph = suite, graph
         self.parameters: dict[str, Any] = {}
         self.query = ""
-        self.answer: Table | QueryFailure | None = None
+        self.result: Table | QueryFailure | None = None
         self.before = State()
-        self.answer_judged = self.effects_judged = True
+        self.result_checked = self.effects_checked = True
 
     def do(self, action: Action) -> None:
         match action:
@@ -95,8 +95,8 @@ class _Trial:
                 self.end()
                 self.query = action.query
                 self.before = self.graph.state()
-                self.answer = self.graph.execute(action.query, self.parameters)
-                self.answer_judged = self.effects_judged = False
+                self.result = self.graph.execute(action.query, self.parameters)
+                self.result_checked = self.effects_checked = False
             case ExpectTable():
                 self._expect_table(action)
             case ExpectEffects():
@@ -106,52 +106,52 @@ class _Trial:
 
     def end(self) -> None:
         """Fail on an unexpected error, or on side effects of a failed query."""
-        if not self.answer_judged:
+        if not self.result_checked:
             self._expect_success()
-        if isinstance(self.answer, QueryFailure) and not self.effects_judged:
+        if isinstance(self.result, QueryFailure) and not self.effects_checked:
             self._expect_effects({})
 
     def _set_up(self, query: str) -> None:
         self.query = query
-        answer = self.graph.execute(query, self.parameters)
-        if isinstance(answer, QueryFailure):
-            raise _Wrong("set-up", "the set-up succeeds", show_fault(answer))
+        result = self.graph.execute(query, self.parameters)
+        if isinstance(result, QueryFailure):
+            raise _Mismatch("set-up", "the set-up succeeds", show_fault(result))
 
     def _expect_success(self) -> Table:
-        self.answer_judged = True
-        assert self.answer is not None, "an expectation follows a query"
-        if isinstance(self.answer, QueryFailure):
-            raise _Wrong("unexpected error", "no error", show_fault(self.answer))
-        return self.answer
+        self.result_checked = True
+        assert self.result is not None, "an expectation follows a query"
+        if isinstance(self.result, QueryFailure):
+            raise _Mismatch("unexpected error", "no error", show_fault(self.result))
+        return self.result
 
     def _expect_table(self, wanted: ExpectTable) -> None:
-        if isinstance(self.answer, QueryFailure):
-            raise _Wrong("unexpected error", show_table(wanted), show_fault(self.answer))
+        if isinstance(self.result, QueryFailure):
+            raise _Mismatch("unexpected error", show_table(wanted), show_fault(self.result))
         found = self._expect_success()
         wrong = compare(wanted, found)
         if wrong:
-            raise _Wrong(wrong, show_table(wanted), show_table(found))
+            raise _Mismatch(wrong, show_table(wanted), show_table(found))
 
     def _expect_effects(self, wanted: dict[str, int]) -> None:
-        self.effects_judged = True
+        self.effects_checked = True
         found = self.before.effects_until(self.graph.state())
         wanted = {name: count for name, count in wanted.items() if count}
         if found != wanted:
-            raise _Wrong("side effects", show_effects(wanted), show_effects(found))
+            raise _Mismatch("side effects", show_effects(wanted), show_effects(found))
 
     def _expect_error(self, wanted: ExpectError) -> None:
-        self.answer_judged = True
-        asked = f"{wanted.type} at {wanted.phase}: {wanted.detail}"
-        if isinstance(self.answer, Table):
-            raise _Wrong("no error", asked, show_table(self.answer))
-        assert self.answer is not None, "an expectation follows a query"
-        for name, one, other in (
-            ("error type", wanted.type, self.answer.type),
-            ("error phase", wanted.phase, self.answer.phase),
-            ("error detail", wanted.detail, self.answer.detail),
+        self.result_checked = True
+        is_checked = f"{wanted.type} at {wanted.phase}: {wanted.detail}"
+        if isinstance(self.result, Table):
+            raise _Mismatch("no error", is_checked, show_table(self.result))
+        assert self.result is not None, "an expectation follows a query"
+        for name, left, right in (
+            ("error type", wanted.type, self.result.type),
+            ("error phase", wanted.phase, self.result.phase),
+            ("error detail", wanted.detail, self.result.detail),
         ):
-            if one not in (other, "any time", "*"):
-                raise _Wrong(name, asked, show_fault(self.answer))
+            if left not in (right, "any time", "*"):
+                raise _Mismatch(name, is_checked, show_fault(self.result))
 
 
 def compare(wanted: ExpectTable, found: Table) -> str:

@@ -11,10 +11,10 @@ from collections.abc import Callable, Iterator
 from random import Random
 from typing import Any
 
-__all__ = ["Ask", "answers", "differs", "load"]
+__all__ = ["RunQuery", "results", "differs", "load"]
 
 #: Runs a statement with parameters, and returns its rows.
-Ask = Callable[[str, dict[str, Any]], list[list[Any]]]
+RunQuery = Callable[[str, dict[str, Any]], list[list[Any]]]
 
 #: Some results depend on id order, and Neo4j reuses the ids of deleted nodes.
 _CREATE = """
@@ -37,7 +37,7 @@ _WEIGHTED = "relationshipWeightProperty: 'w'"
 _ENDS = "MATCH (a {k: 0}), (b {k: 1}), (c {k: 2})"
 
 
-def load(ask: Ask, seed: int, count: int) -> None:
+def load(run_query: RunQuery, seed: int, count: int) -> None:
     """Replace the graph and the projections."""
     random = Random(seed)
     nodes = [
@@ -61,25 +61,25 @@ def load(ask: Ask, seed: int, count: int) -> None:
     relationships = [
         [*pair, "RS"[at % 3 == 0], 1 + 9 * random.random()] for at, pair in enumerate(ends)
     ]
-    ask("MATCH (n) DETACH DELETE n", {})
-    ask(_CREATE, {"nodes": nodes, "relationships": relationships})
-    ask(
+    run_query("MATCH (n) DETACH DELETE n", {})
+    run_query(_CREATE, {"nodes": nodes, "relationships": relationships})
+    run_query(
         "CALL gds.graph.list() YIELD graphName AS name CALL gds.graph.drop(name) YIELD graphName RETURN count(*)",
         {},
     )
     for name, types in PROJECTIONS.items():
-        ask(f"CALL gds.graph.project('{name}', {_NODES}, {types})", {"keys": _KEYS})
+        run_query(f"CALL gds.graph.project('{name}', {_NODES}, {types})", {"keys": _KEYS})
     aggregation = """
         MATCH (a) OPTIONAL MATCH (a)-[r]->(b) RETURN gds.graph.project('rows', a, b, {
           sourceNodeLabels: labels(a), targetNodeLabels: labels(b), sourceNodeProperties: a {.k},
           targetNodeProperties: b {.k}, relationshipType: type(r), relationshipProperties: r {.w}
         }, {undirectedRelationshipTypes: ['S']})"""
-    ask(aggregation, {})
+    run_query(aggregation, {})
     queries = {
         "nodes": "MATCH (n) RETURN id(n) AS id, labels(n) AS labels, n.k AS k",
         "relationships": "MATCH (a)-[r]->(b) RETURN id(a) AS source, id(b) AS target, type(r) AS type, r.w AS w",
     }
-    ask("CALL gds.graph.project.cypher('queries', $nodes, $relationships)", queries)
+    run_query("CALL gds.graph.project.cypher('queries', $nodes, $relationships)", queries)
 
 
 def _k(column: str) -> str:
@@ -268,7 +268,7 @@ def _missing_values() -> Iterator[str]:
     yield "RETURN gds.similarity.jaccard(null, [1]), gds.similarity.cosine([1, null], [1, 2])"
 
 
-def answers(ask: Ask) -> Iterator[tuple[str, Any]]:
+def results(run_query: RunQuery) -> Iterator[tuple[str, Any]]:
     """Yield each statement with its rows. The last ones change the graph and the projections."""
     for statement in (
         *_centralities(),
@@ -278,7 +278,7 @@ def answers(ask: Ask) -> Iterator[tuple[str, Any]]:
         *_catalog(),
         *_missing_values(),
     ):
-        yield statement, ask(statement, {})
+        yield statement, run_query(statement, {})
 
 
 def differs(ours: Any, theirs: Any) -> bool:

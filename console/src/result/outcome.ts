@@ -1,5 +1,5 @@
 /** Summarizes the outcome of a statement in one line. */
-import type { StatementResult } from "../query/answers.ts";
+import type { StatementResult } from "../query/results.ts";
 
 const UPDATES: Record<string, [string, string]> = {
   nodesCreated: ["node created", "nodes created"],
@@ -19,17 +19,19 @@ export function count(number: number, one: string, many: string): string {
   return `${number.toLocaleString("en")}\u00a0${number === 1 ? one : many}`;
 }
 
-export function describeOutcome(answer: StatementResult): string {
-  const updates = Object.entries(answer.summary?.counters.updates() ?? {})
+export function describeOutcome(result: StatementResult): string {
+  const updates = Object.entries(result.summary?.counters.updates() ?? {})
     .filter(([name, number]) => number > 0 && name in UPDATES)
     .map(([name, number]) => count(number, ...(UPDATES[name] as [string, string])));
-  const rows = answer.columns.length > 0 ? [rowsText(answer)] : [];
+  const rows = result.columns.length > 0 ? [rowsText(result)] : [];
   const parts = [...rows, ...updates];
-  return `${parts.length > 0 ? parts.join(", ") : "Done"} in ${duration(answer.elapsedMs)}`;
+  return `${parts.length > 0 ? parts.join(", ") : "Done"} in ${duration(result.elapsedMs)}`;
 }
 
 function rowsText({ rows, isTruncated }: StatementResult): string {
-  return isTruncated ? `the first ${rows.length.toLocaleString("en")} rows, not all` : count(rows.length, "row", "rows");
+  return isTruncated
+    ? `the first ${rows.length.toLocaleString("en")} rows, not all`
+    : count(rows.length, "row", "rows");
 }
 
 export function duration(ms: number): string {

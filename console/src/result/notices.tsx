@@ -1,9 +1,9 @@
 /** Server warnings and hints for a statement. */
-import type { StatementResult } from "../query/answers.ts";
+import type { StatementResult } from "../query/results.ts";
 
-export function Notices({ answer }: { answer: StatementResult }) {
+export function Notices({ result }: { result: StatementResult }) {
   const statuses =
-    answer.summary?.gqlStatusObjects.filter((status) => "isNotification" in status && status.isNotification) ?? [];
+    result.summary?.gqlStatusObjects.filter((status) => "isNotification" in status && status.isNotification) ?? [];
   if (statuses.length === 0) return null;
   return (
     <ul class="notices">

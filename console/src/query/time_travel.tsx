@@ -1,9 +1,9 @@
 /** Lists the newest transactions of the database, and lets the user read the graph as it was before one of them. */
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import { fetchRows, database, moment } from "../server/connection.ts";
+import { fetchRows, database, pointInTime } from "../server/connection.ts";
 import { asProblem } from "../server/errors.ts";
-import { answers, isRunning, readAsOf } from "./answers.ts";
+import { results, isRunning, readAsOf } from "./results.ts";
 import { setText } from "./editor.tsx";
 import { runText } from "./start.ts";
 
@@ -65,7 +65,7 @@ export function TimeTravel() {
     };
     if (isCurrent) void fetchRows<Transaction>(NEWEST).then(show, (error) => show([], asProblem(error).message));
     return () => void (isCurrent = false);
-  }, [database.value, answers.value]);
+  }, [database.value, results.value]);
   return (
     <div class="past">
       <label>
@@ -73,7 +73,7 @@ export function TimeTravel() {
         <input
           placeholder="17 or 2026-12-29T14:02:00Z"
           disabled={isRunning()}
-          value={moment.value ?? ""}
+          value={pointInTime.value ?? ""}
           onChange={(event) => readAsOf(event.currentTarget.value.trim() || undefined)}
         />
       </label>
@@ -89,12 +89,12 @@ export function TimeTravel() {
 
 /** Indicates next to the Run button that time travel is active. */
 export function TimeTravelNotice() {
-  if (moment.value === undefined) return null;
+  if (pointInTime.value === undefined) return null;
   return (
     <span class="row push" role="status">
       <span class="warning">
-        Reading as of {/^\d+$/.test(moment.value) && "transaction "}
-        {moment.value}
+        Reading as of {/^\d+$/.test(pointInTime.value) && "transaction "}
+        {pointInTime.value}
       </span>
       <button disabled={isRunning()} onClick={() => readAsOf(undefined)}>
         Back to the present

@@ -3,11 +3,11 @@ import { useSignal } from "@preact/signals";
 import { lazy, Suspense } from "preact/compat";
 import { useMemo } from "preact/hooks";
 import { collectGraph } from "../graph/collect.ts";
-import type { StatementResult } from "../query/answers.ts";
+import type { StatementResult } from "../query/results.ts";
 import { isUnreachable } from "../server/errors.ts";
 import { download } from "../ui/download.ts";
-import { persisted } from "../ui/kept.ts";
-import "./answer.css";
+import { persisted } from "../ui/persisted.ts";
+import "./result.css";
 import "./plan.css";
 import { Message } from "./message.tsx";
 import { Notices } from "./notices.tsx";
@@ -23,35 +23,35 @@ const GraphView = lazy(() => import("../graph/view.tsx"));
 const preferred = persisted<View>("view", "Graph");
 const JSON_ROWS_MAX = 1000;
 
-function Json({ answer }: { answer: StatementResult }) {
-  const text = useMemo(() => rowsAsJson(answer.columns, answer.rows.slice(0, JSON_ROWS_MAX)), [answer]);
+function Json({ result }: { result: StatementResult }) {
+  const text = useMemo(() => rowsAsJson(result.columns, result.rows.slice(0, JSON_ROWS_MAX)), [result]);
   return (
     <div class="scroll">
       <pre tabIndex={0}>{text}</pre>
-      {answer.rows.length > JSON_ROWS_MAX && (
+      {result.rows.length > JSON_ROWS_MAX && (
         <p class="quiet">The first {JSON_ROWS_MAX} rows. The file has all of them.</p>
       )}
     </div>
   );
 }
 
-export function ResultView({ answer }: { answer: StatementResult }) {
+export function ResultView({ result }: { result: StatementResult }) {
   const chosen = useSignal<View | undefined>(undefined);
-  const graph = useMemo(() => collectGraph(answer.rows), [answer]);
-  if (answer.state === "running")
+  const graph = useMemo(() => collectGraph(result.rows), [result]);
+  if (result.state === "running")
     return (
-      <p class="answer-line quiet" role="status">
+      <p class="result-line quiet" role="status">
         Running…
       </p>
     );
-  if (answer.problem) {
+  if (result.problem) {
     return (
-      <div class="answer-line" role="alert">
+      <div class="result-line" role="alert">
         <p class="problem">
-          <Message text={answer.problem.message} />
+          <Message text={result.problem.message} />
         </p>
-        <p class="quiet">{answer.problem.code}</p>
-        {isUnreachable(answer.problem) && (
+        <p class="quiet">{result.problem.code}</p>
+        {isUnreachable(result.problem) && (
           <p>
             This node is unreachable. <a href="#cluster">The Cluster page</a> shows which are up. Each of them has a
             console, too.
@@ -60,11 +60,11 @@ export function ResultView({ answer }: { answer: StatementResult }) {
       </div>
     );
   }
-  const plan = (answer.summary?.profile || answer.summary?.plan || undefined) as Operator | undefined;
+  const plan = (result.summary?.profile || result.summary?.plan || undefined) as Operator | undefined;
   const views: View[] = [];
   if (plan) views.push("Plan");
   if (graph.nodes.length > 0 || graph.relationships.length > 0) views.push("Graph");
-  if (answer.columns.length > 0) views.push("Table", "JSON");
+  if (result.columns.length > 0) views.push("Table", "JSON");
   const wanted = chosen.value ?? (plan ? "Plan" : preferred.value);
   const view = views.includes(wanted) ? wanted : views[0];
   const choose = (next: View) => {
@@ -72,8 +72,8 @@ export function ResultView({ answer }: { answer: StatementResult }) {
     if (next !== "Plan") preferred.value = next;
   };
   return (
-    <div class="answer">
-      <div class="row answer-bar">
+    <div class="result">
+      <div class="row result-bar">
         <div role="tablist" aria-label="Views" class="row tabs">
           {views.map((name) => (
             <button key={name} role="tab" aria-selected={view === name} onClick={() => choose(name)}>
@@ -82,30 +82,30 @@ export function ResultView({ answer }: { answer: StatementResult }) {
           ))}
         </div>
         <span class="quiet" role="status">
-          {describeOutcome(answer)}
+          {describeOutcome(result)}
         </span>
-        {answer.rows.length > 0 && (
+        {result.rows.length > 0 && (
           <span class="row push">
-            <button onClick={() => download("answer.csv", rowsAsCsv(answer.columns, answer.rows), "text/csv")}>
+            <button onClick={() => download("result.csv", rowsAsCsv(result.columns, result.rows), "text/csv")}>
               CSV
             </button>
             <button
-              onClick={() => download("answer.json", rowsAsJson(answer.columns, answer.rows), "application/json")}
+              onClick={() => download("result.json", rowsAsJson(result.columns, result.rows), "application/json")}
             >
               JSON file
             </button>
           </span>
         )}
       </div>
-      <Notices answer={answer} />
+      <Notices result={result} />
       {view === "Graph" && (
-        <Suspense fallback={<p class="answer-line quiet">Drawing…</p>}>
+        <Suspense fallback={<p class="result-line quiet">Drawing…</p>}>
           <GraphView data={graph} />
         </Suspense>
       )}
-      {view === "Table" && <Table columns={answer.columns} rows={answer.rows} />}
-      {view === "JSON" && <Json answer={answer} />}
-      {view === "Plan" && plan && <PlanView plan={plan} hasRun={Boolean(answer.summary?.profile)} />}
+      {view === "Table" && <Table columns={result.columns} rows={result.rows} />}
+      {view === "JSON" && <Json result={result} />}
+      {view === "Plan" && plan && <PlanView plan={plan} hasRun={Boolean(result.summary?.profile)} />}
     </div>
   );
 }

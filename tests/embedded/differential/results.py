@@ -20,8 +20,8 @@ from samyama._engine.config.schema import Log, Settings, Storage
 from samyama.errors import SamyamaError
 
 __all__ = [
-    "ENDED",
-    "Answer",
+    "LIMIT_ERRORS",
+    "QueryResult",
     "Engine",
     "GraphForm",
     "Oracle",
@@ -36,7 +36,7 @@ GraphForm = Counter[Hashable]
 #: Row and time limits, beyond which a check is inconclusive.
 ROWS_MAX, TIMEOUT_MS = 1_000, 2_000
 #: Resource limit errors, which are inconclusive.
-ENDED = (
+LIMIT_ERRORS = (
     "Neo.ClientError.Transaction.TransactionTimedOut",
     "Neo.ClientError.Transaction.TransactionTimedOutClientConfiguration",
     "Neo.ClientError.Transaction.LockClientStopped",
@@ -48,7 +48,7 @@ _ALL_RELATIONSHIPS = "MATCH ()-[r]->() RETURN r, id(startNode(r)) AS s, id(endNo
 
 
 @dataclass
-class Answer:
+class QueryResult:
     """The outcome of a query. ``error`` is (type, phase, detail), or None."""
 
     columns: list[str] = field(default_factory=list)
@@ -92,23 +92,23 @@ class Oracle:
             "relationship": {id: at for at, id in enumerate(sorted(self.graph.relationships))},
         }
 
-    def ask(
+    def run_query(
         self, text: str, parameters: Mapping[str, Any] | None = None, *, writes: bool = False
-    ) -> Answer:
+    ) -> QueryResult:
         """Raises: TooSlow: enumerating would take too long, so the check is inconclusive."""
         try:
             outcome = run(self.graph, text, parameters, steps_max=self.steps_max)
         except CypherFailure as failure:
             error = (failure.error_type, failure.phase, failure.detail)
-            return Answer(error=error, message=str(failure))
+            return QueryResult(error=error, message=str(failure))
         rows = [
             tuple(from_reference(row[name], self.numbers) for name in outcome.names)
             for row in outcome.rows
         ]
-        answer = Answer(outcome.names, rows, counters=outcome.counters.by_name())
+        result = QueryResult(outcome.names, rows, counters=outcome.counters.by_name())
         if writes:
-            answer.graph = self._form(outcome.graph)
-        return answer
+            result.graph = self._form(outcome.graph)
+        return result
 
     def _form(self, graph: reference_graph.Graph) -> GraphForm:
         nodes = {id: from_reference(node, self.numbers) for id, node in graph.nodes.items()}
@@ -154,7 +154,7 @@ class Engine:
         )
         self.numbers: dict[str, dict[int, int]] = {"node": {}, "relationship": {}}
         #: The number of results, and of non-empty ones.
-        self.answered = self.with_rows = 0
+        self.result_count = self.with_rows = 0
         self._users: set[str] = set()
         self._prepared: set[str] = set()
 
@@ -179,13 +179,13 @@ class Engine:
             "relationship": {id: at for at, id in enumerate(sorted(relationships))},
         }
 
-    def ask(
+    def run_query(
         self, text: str, parameters: Mapping[str, Any] | None = None, *, user: str | None = None
-    ) -> Answer:
+    ) -> QueryResult:
         """Run a read-only query as ``user``, or unrestricted if None."""
         try:
             session = self.database.session(impersonated_user=user)
-            return self._answer(session.run(timed(text), parameters))
+            return self._result(session.run(timed(text), parameters))
         except SamyamaError as error:
             return _failed(error)
 
@@ -205,51 +205,53 @@ class Engine:
                 self._set_up(statement).consume()
                 self._prepared.add(statement)
 
-    def try_write(self, text: str, parameters: Mapping[str, Any] | None = None) -> Answer:
+    def try_write(self, text: str, parameters: Mapping[str, Any] | None = None) -> QueryResult:
         """Run a write, capture the graph, and roll back."""
         with self.database.session().begin_transaction(timeout=TIMEOUT_MS / 1_000) as transaction:
             try:
-                answer = self._answer(transaction.run(text, parameters))
-                answer.graph = self._form(transaction)
+                result = self._result(transaction.run(text, parameters))
+                result.graph = self._form(transaction)
             except SamyamaError as error:
                 return _failed(error)
             finally:
                 transaction.rollback()
-        return answer
+        return result
 
-    def write(self, text: str, parameters: Mapping[str, Any] | None = None) -> Answer:
+    def write(self, text: str, parameters: Mapping[str, Any] | None = None) -> QueryResult:
         """Run and commit a write. The graph must be reloaded afterwards."""
         try:
-            answer = self._answer(self.database.execute(timed(text), parameters))
+            result = self._result(self.database.execute(timed(text), parameters))
         except SamyamaError as error:
-            answer = _failed(error)
-        answer.graph = self._form(self.database)
-        return answer
+            result = _failed(error)
+        result.graph = self._form(self.database)
+        return result
 
-    def _answer(self, result: Any) -> Answer:
+    def _result(self, result: Any) -> QueryResult:
         columns = result.keys()
         records = list(itertools.islice(result, ROWS_MAX + 1))
         if len(records) > ROWS_MAX:
             raise StepLimitExceeded
         rows = [tuple(from_engine(value, self.numbers) for value in record) for record in records]
-        self.answered += 1
+        self.result_count += 1
         self.with_rows += bool(rows)
-        return Answer(columns, rows, counters=dict(result.consume().counters))
+        return QueryResult(columns, rows, counters=dict(result.consume().counters))
 
     def _form(self, source: Any) -> GraphForm:
-        ask = source.run if hasattr(source, "run") else source.execute
-        found = [record[0] for record in ask(_ALL_NODES).fetch_all()]
+        run_query = source.run if hasattr(source, "run") else source.execute
+        found = [record[0] for record in run_query(_ALL_NODES).fetch_all()]
         nodes = {node.id: from_engine(node, self.numbers) for node in found}
         relationships = [
             (record["s"], record["e"], from_engine(record["r"], self.numbers))
-            for record in ask(_ALL_RELATIONSHIPS).fetch_all()
+            for record in run_query(_ALL_RELATIONSHIPS).fetch_all()
         ]
         return graph_form(nodes, relationships)
 
 
-def _failed(error: SamyamaError) -> Answer:
+def _failed(error: SamyamaError) -> QueryResult:
     """Raises: TooSlow: a limit was reached."""
-    if error.code in ENDED:
+    if error.code in LIMIT_ERRORS:
         raise StepLimitExceeded from None
-    told = (error.error_type, error.phase, error.detail)
-    return Answer(error=told if any(told) else (error.code, "", ""), message=error.message)
+    classification = (error.error_type, error.phase, error.detail)
+    return QueryResult(
+        error=classification if any(classification) else (error.code, "", ""), message=error.message
+    )

@@ -6,7 +6,7 @@ import itertools
 
 import msgspec
 import pytest
-from tests.embedded.against_neo4j.answers import EXPRESSIONS, read_answers
+from tests.embedded.against_neo4j.answers import EXPRESSIONS, read_results
 from tests.embedded.against_neo4j.cases import case_files
 from tests.embedded.against_neo4j.forms import all_forms
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
@@ -27,16 +27,16 @@ EVERY = 97
 
 @pytest.mark.cluster
 def test_sampled_expressions_match_neo4j() -> None:
-    kept = read_answers(EXPRESSIONS.read_text("utf-8"), FORMS)
+    recorded = read_results(EXPRESSIONS.read_text("utf-8"), FORMS)
     known, wrong = KnownDifferences(), []
     with Cluster(1) as cluster:
         prepare(cluster.nodes[0].bolt)
         side = Side(cluster.nodes[0].bolt)
         for number, form in enumerate(FORMS):
             step = 1 if form.is_always_compared else EVERY
-            first = number % min(step, len(kept[form.text]))
-            slice = dict(itertools.islice(kept[form.text].items(), first, None, step))
-            ours = side.answers(form.text, list(slice), slice)
+            first = number % min(step, len(recorded[form.text]))
+            slice = dict(itertools.islice(recorded[form.text].items(), first, None, step))
+            ours = side.results(form.text, list(slice), slice)
             found = differences(form, ours, slice, known)
             wrong += found
     assert_excused(wrong)
@@ -73,19 +73,22 @@ def test_function_names_ignore_case_but_not_spelling() -> None:
 
 
 def assert_excused(found: list[Difference]) -> None:
-    wrong = (one for one in found if one.excuse is None)
-    shown = [f"{one.statement} is {one.ours}, in Neo4j {one.theirs}" for one in wrong]
+    wrong = (difference for difference in found if difference.excuse is None)
+    shown = [
+        f"{difference.statement} is {difference.ours}, in Neo4j {difference.theirs}"
+        for difference in wrong
+    ]
     assert not shown, (
-        "answers differ from Neo4j's: fix them (known.py says which exceptions are allowed)\n"
+        "results differ from Neo4j's: fix them (known.py says which exceptions are allowed)\n"
         + "\n".join(shown[:40])
     )
 
 
 def test_every_expression_has_recorded_results() -> None:
-    kept = read_answers(EXPRESSIONS.read_text("utf-8"), FORMS)
-    missing = [form.text for form in FORMS if not kept[form.text]]
+    recorded = read_results(EXPRESSIONS.read_text("utf-8"), FORMS)
+    missing = [form.text for form in FORMS if not recorded[form.text]]
     assert not missing, (
-        f"run `make long NAME=against-neo4j ARGS=--keep`: no answers are kept of {missing}"
+        f"run `make long NAME=against-neo4j ARGS=--keep`: no recorded results for {missing}"
     )
 
 
@@ -139,8 +142,8 @@ def test_an_entry_excuses_only_what_it_names(
     ("entry", "message"),
     [
         ('different.x = {cases = [["a", "1", "2"]]}', "exactly one"),
-        ('different.x = {neo4j_bug = "b", cases = [["a"]]}', "both answers"),
-        ('different.x = {unspecified = "b", cases = [["a"]]}', "both answers"),
+        ('different.x = {neo4j_bug = "b", cases = [["a"]]}', "both results"),
+        ('different.x = {unspecified = "b", cases = [["a"]]}', "both results"),
         ('different.x = {unspecified = "b", statements = ["*"]}', "unknown field"),
         ('only_neo4j_fails.x = {why = "b", statements = ["*"], neo4j = ["error *"]}', "message"),
     ],

@@ -35,7 +35,7 @@ def compare(
         texts, parameters = parameters_of(source)
         for statement in statements(texts):
             number += 1
-            ours, theirs = (_answer(side, statement, parameters) for side in (samyama, neo4j))
+            ours, theirs = (_result(side, statement, parameters) for side in (samyama, neo4j))
             if _alike(ours, theirs):
                 yield None
                 continue
@@ -67,7 +67,7 @@ def _alike(ours: str, theirs: str) -> bool:
     return alike(ours, theirs)
 
 
-def _answer(side: BoltConnection, statement: str, written: dict[str, str]) -> str:
+def _result(side: BoltConnection, statement: str, written: dict[str, str]) -> str:
     """Return the columns and the unordered rows."""
     try:
         parameters: dict[str, Any] = {
