@@ -37,8 +37,8 @@ class Figure(msgspec.Struct, frozen=True):
         )
 
 
-# A single write needs a flush, an echo to the leader and one to a follower. Writes that are under
-# way together share their flush.
+# A single write needs a flush, an echo to the leader and one to a follower. Concurrent writes
+# share their flush.
 # fmt: off
 _TABLE = (
     #      name                  title                                           unit  yardstick                       floor goal

@@ -57,7 +57,7 @@ def test_each_type_round_trips(db: samyama.Database, fetch_size: int) -> None:
         ("date('+999999999-01-01')", "cannot represent exactly"),
         ("duration('P300Y') + duration({seconds: 10000000000})", "cannot represent exactly"),
         ("time()", "time with an offset"),
-        ("{n: n}", "contains per node"),
+        ("{n: n}", "contains a node"),
         ("p", "contains a path"),
         ("reduce(x = 1, i IN range(1, 40) | [x])", "levels deep"),
         ("[i IN range(1, 4000) | apoc.map.fromPairs([[toString(i), 1]])]", "distinct keys"),

@@ -52,7 +52,7 @@ class FaultyAdapter:
         state: Callable[[State], State] = lambda state: state,
         at: str = "",
     ) -> None:
-        self.result, self.lie_about_state, self.at = result, state, at
+        self.result, self.corrupt_state, self.at = result, state, at
 
     @contextmanager
     def open(self, scenario: Scenario, procedures: Sequence[TableProcedure]) -> Iterator[Graph]:
@@ -64,20 +64,20 @@ class FaultyAdapter:
 
 
 class _FaultyGraph:
-    def __init__(self, graph: Graph, liar: FaultyAdapter) -> None:
-        self.graph, self.liar = graph, liar
-        self.asked = False
+    def __init__(self, graph: Graph, adapter: FaultyAdapter) -> None:
+        self.graph, self.adapter = graph, adapter
+        self.has_run = False
 
     def execute(self, query: str, parameters: dict[str, Any]) -> Outcome:
         result = self.graph.execute(query, parameters)
-        if self.liar.at in query and not query.startswith("CREATE (:"):
-            self.asked = True
-            return self.liar.result(result)
+        if self.adapter.at in query and not query.startswith("CREATE (:"):
+            self.has_run = True
+            return self.adapter.result(result)
         return result
 
     def state(self) -> State:
         state = self.graph.state()
-        return self.liar.lie_about_state(state) if self.asked else state
+        return self.adapter.corrupt_state(state) if self.has_run else state
 
 
 def test_correct_results_pass(suite: Suite) -> None:
@@ -205,8 +205,8 @@ def test_an_injected_side_effect_is_caught(suite: Suite, name: str, kind: str, m
 
 
 def test_a_wrong_control_query_result_is_caught(suite: Suite) -> None:
-    liar = FaultyAdapter(cell(0, 0, 2), at="(c:C)")
-    assert run_scenario(suite, scenario_named(suite, "writes"), liar).wrong == "values"
+    adapter = FaultyAdapter(cell(0, 0, 2), at="(c:C)")
+    assert run_scenario(suite, scenario_named(suite, "writes"), adapter).wrong == "values"
 
 
 def test_an_unexpected_error_is_caught(suite: Suite) -> None:

@@ -309,9 +309,9 @@ def query_node(
         try:
             rows = session.run(Query(query, metadata=metadata, timeout=ISOLATED_TIMEOUT_S)).values()
         except Neo4jError as error:
-            return f"refused, {error.code}"
+            return f"rejected, {error.code}"
         except DriverError as error:
-            return f"refused, {type(error).__name__}"
+            return f"rejected, {type(error).__name__}"
     return int(rows[0][0]) if rows else 0
 
 

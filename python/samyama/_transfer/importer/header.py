@@ -139,7 +139,8 @@ def _vector_field(text: str, name: str, options: dict[str, str], *, is_list: boo
     ):
         raise BadInput(
             f'`{text}`: write "{name}:vector{{coordinateType:float,dimensions:3}}", with the quotes;'
-            f" coordinateType is one of {', '.join(_COORDINATE_TYPES)}, and dimensions is at most {VECTOR_DIMENSIONS_MAX}"
+            f" coordinateType is one of {', '.join(_COORDINATE_TYPES)},"
+            f" and dimensions is at most {VECTOR_DIMENSIONS_MAX}"
         )
     return Field(
         text,
