@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from rich.console import Console
-from tests.embedded.against_neo4j.neo4j import NotThere
+from tests.embedded.against_neo4j.neo4j import Neo4jUnavailable
 from tests.long.cliffs import known
 
 from benchmarks.against_neo4j.measure import Figures, Trial
@@ -162,5 +162,5 @@ def main() -> int:
 if __name__ == "__main__":
     try:
         sys.exit(main())
-    except NotThere as error:
+    except Neo4jUnavailable as error:
         sys.exit(str(error))

@@ -141,9 +141,9 @@ class _ScenarioRun:
 
     def _expect_error(self, wanted: ExpectError) -> None:
         self.result_checked = True
-        is_checked = f"{wanted.type} at {wanted.phase}: {wanted.detail}"
+        expected = f"{wanted.type} at {wanted.phase}: {wanted.detail}"
         if isinstance(self.result, Table):
-            raise _Mismatch("no error", is_checked, show_table(self.result))
+            raise _Mismatch("no error", expected, show_table(self.result))
         assert self.result is not None, "an expectation follows a query"
         for name, left, right in (
             ("error type", wanted.type, self.result.type),
@@ -151,7 +151,7 @@ class _ScenarioRun:
             ("error detail", wanted.detail, self.result.detail),
         ):
             if left not in (right, "any time", "*"):
-                raise _Mismatch(name, is_checked, show_fault(self.result))
+                raise _Mismatch(name, expected, show_fault(self.result))
 
 
 def compare(wanted: ExpectTable, found: Table) -> str:

@@ -44,7 +44,7 @@ Outcome = Table | QueryFailure
 class FaultyAdapter:
     """The embedded adapter, with faults injected into its results and states."""
 
-    name = "liar"
+    name = "faulty"
 
     def __init__(
         self,
