@@ -41,7 +41,7 @@ class ComparedServer:
     def run_query(self, text: str, *, writes: bool) -> QueryResult:
         """Run a query. With ``writes``, also capture the resulting graph.
 
-        Raises: TooSlow: a limit was reached.
+        Raises: StepLimitExceeded: a limit was reached.
         """
         with self._alone:
             return self._run_query(text, writes=writes)

@@ -89,7 +89,7 @@ def _difference(
 ) -> tuple[str, str, str] | None:
     """Return the kind of difference and both results.
 
-    Raises: TooSlow: a limit was reached, so the check is inconclusive.
+    Raises: StepLimitExceeded: a limit was reached, so the check is inconclusive.
     """
     theirs = neo4j.run_query(query.text, writes=query.writes)
     while (text := rewritten(query.text, theirs.message)) is not None:

@@ -95,7 +95,7 @@ class Oracle:
     def run_query(
         self, text: str, parameters: Mapping[str, Any] | None = None, *, writes: bool = False
     ) -> QueryResult:
-        """Raises: TooSlow: enumerating would take too long, so the check is inconclusive."""
+        """Raises: StepLimitExceeded: enumerating would take too long, so the check is inconclusive."""
         try:
             outcome = run(self.graph, text, parameters, steps_max=self.steps_max)
         except CypherFailure as failure:
@@ -248,7 +248,7 @@ class Engine:
 
 
 def _failed(error: SamyamaError) -> QueryResult:
-    """Raises: TooSlow: a limit was reached."""
+    """Raises: StepLimitExceeded: a limit was reached."""
     if error.code in LIMIT_ERRORS:
         raise StepLimitExceeded from None
     classification = (error.error_type, error.phase, error.detail)

@@ -67,7 +67,7 @@ def run(
 
     Raises:
         CypherFailure: the statement is invalid or fails.
-        TooSlow: it exceeds the step limit.
+        StepLimitExceeded: it exceeds the step limit.
     """
     try:
         statement = _parsed(text)
