@@ -1,9 +1,5 @@
 //! Client-server tests over a real socket, with a scripted backend (see `script`).
 
-#![allow(clippy::expect_used)] // Setup failures should panic.
-
-mod script;
-
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,9 +7,10 @@ use samyama_api::{Auth, TransactionOptions};
 use samyama_bolt::client::{Client, ClientError, ClientOptions, Response};
 use samyama_bolt::{ProtocolLimits, ServerConfig, Version, serve_connection, serve_stream};
 use samyama_graph::{Map, Value};
-use script::Script;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
+
+use crate::script::Script;
 
 async fn server() -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("bind a port");

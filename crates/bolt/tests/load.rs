@@ -1,15 +1,12 @@
 //! Tests the load generator against a scripted backend.
 
-#![allow(clippy::expect_used)] // Setup failures should panic.
-
-mod script;
-
 use std::sync::Arc;
 
 use samyama_bolt::load::{LoadError, Plain, Spec, run};
 use samyama_bolt::{ProtocolLimits, ServerConfig, serve_connection};
-use script::Script;
 use tokio::net::{TcpListener, TcpSocket};
+
+use crate::script::Script;
 
 /// Starts a server on a background thread and returns its address.
 fn server() -> String {

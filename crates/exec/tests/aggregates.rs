@@ -1,16 +1,14 @@
 //! Tests of the aggregate functions on the rows of one group.
-#![allow(clippy::unwrap_used)]
-
-mod common;
 
 use std::sync::Arc;
 
-use common::*;
 use samyama_exec::expression::functions::aggregation::Accumulator;
 use samyama_exec::expression::functions::to_text;
 use samyama_exec::plan::AggregateFunction as F;
 use samyama_exec::{Access, Parameters};
 use samyama_graph::{Duration, Value};
+
+use crate::common::*;
 
 fn aggregate(function: F, distinct: bool, rows: &[Value], percentile: Option<f64>) -> String {
     let view = graph();

@@ -1,11 +1,7 @@
 //! Tests of expressions: three-valued logic, comparison, arithmetic, lists and maps, entities, iteration.
-#![allow(clippy::unwrap_used)]
-
-mod common;
 
 use std::sync::Arc;
 
-use common::*;
 use samyama_exec::expression::{Compiler, RowSubplan};
 use samyama_exec::plan::{
     BinaryOperator as B, ComparisonOperator as C, Expression as E, QuantifierKind as Q,
@@ -13,6 +9,9 @@ use samyama_exec::plan::{
 use samyama_exec::plan::{LabelExpression as L, Operator, SubplanKind, UnaryOperator as U};
 use samyama_exec::{Access, CancelFlag, ExecError, Limits, Parameters};
 use samyama_graph::{Draft, Effect, NodeId, RelationshipId, TokenKind, Value};
+
+use crate::common;
+use crate::common::*;
 
 fn truth(value: Option<bool>) -> E {
     value.map_or_else(null, literal)

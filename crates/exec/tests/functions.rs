@@ -1,15 +1,13 @@
 //! Tests of the built-in functions, one table per family.
-#![allow(clippy::unwrap_used)]
-
-mod common;
 
 use std::sync::Arc;
 
-use common::*;
 use samyama_exec::expression::functions::{all, element_id};
 use samyama_exec::plan::{BinaryOperator as B, ComparisonOperator as C, Expression as E};
 use samyama_exec::{Access, Parameters};
 use samyama_graph::{Date, DateTime, Duration, LocalTime, NodeId, Time, Value, Zone};
+
+use crate::common::*;
 
 const WRONG: &str = "TypeError: InvalidArgumentValue";
 const RANGE: &str = "ArgumentError: NumberOutOfRange";

@@ -4,10 +4,6 @@
 //! `crates/graph/tests/hidden.rs` does the same for the graph API. This test catches operators and procedures
 //! that bypass it.
 
-#![allow(clippy::expect_used)]
-
-mod common;
-
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -17,6 +13,8 @@ use samyama_exec::{
     Access, Caller, CancelFlag, Concurrency, ExecError, Execution, IdAllocator, Parameters, Plan, Resources,
 };
 use samyama_graph::*;
+
+use crate::common;
 
 const PERSON: LabelId = LabelId(0);
 const SECRET: LabelId = LabelId(1);

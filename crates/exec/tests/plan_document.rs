@@ -1,8 +1,6 @@
 //! Tests of the plan document. Bytes that msgspec wrote (`tests/unit/plan_format/every_kind.py`) are decoded
 //! completely, and corrupt input is rejected with a descriptive error.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
 use samyama_exec::plan::{Expression, Operator};
 use samyama_exec::{NamePiece, Plan, PlanKind, PlanMode};
 use samyama_graph::Value;

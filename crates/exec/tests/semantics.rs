@@ -1,17 +1,15 @@
 //! Property tests for comparison, arithmetic and string conversion.
-#![allow(clippy::unwrap_used)]
-
-mod common;
 
 use std::cmp::Ordering;
 use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 
-use common::*;
 use proptest::prelude::*;
 use samyama_exec::plan::{BinaryOperator as B, ComparisonOperator as C, Expression as E};
 use samyama_graph::compare::{equals, equivalent, hash_equivalent, order};
 use samyama_graph::{Duration, Map, Value};
+
+use crate::common::*;
 
 /// Generates values from a small set of scalars, so that equal values are frequent.
 fn value() -> impl Strategy<Value = Value> {

@@ -1,10 +1,8 @@
 //! Tests of temporal values: construction, text, truncation, arithmetic, differences, components and clocks.
-#![allow(clippy::unwrap_used)]
 
-mod common;
-
-use common::*;
 use samyama_exec::plan::{BinaryOperator as B, Expression as E};
+
+use crate::common::*;
 
 fn of(name: &str, text: &str) -> E {
     call(name, [literal(text)])

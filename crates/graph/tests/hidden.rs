@@ -3,8 +3,6 @@
 //!
 //! Visibility is reimplemented here independently, following Neo4j's manual.
 
-#![allow(clippy::expect_used)]
-
 use std::fmt::Write;
 use std::sync::Arc;
 

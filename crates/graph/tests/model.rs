@@ -2,8 +2,6 @@
 //! have the content of the model, older views must be unchanged, the self-check must pass, and the encoded
 //! effects and the snapshot must decode to the same graph.
 
-#![allow(clippy::expect_used)]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

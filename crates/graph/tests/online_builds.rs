@@ -1,7 +1,5 @@
 //! An online build must produce the same index as a full scan, whichever versions it followed.
 
-#![allow(clippy::unwrap_used)]
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -1,14 +1,12 @@
 //! Tests of whole clusters: elections, writes, the loss of a leader, nodes that return and catch up from the
 //! log or from a snapshot, the leadership transfer, and the rejection of nodes that do not belong to the
 //! cluster.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::time::{Duration, Instant};
 
 use samyama_raft::{Applied, ProposeError, ReadError, Role};
-use support::*;
+
+use crate::support::*;
 
 #[test]
 fn a_standalone_node_leads_immediately_and_persists_writes() {

@@ -1,14 +1,12 @@
 //! Tests of membership changes in a running cluster: it grows, shrinks and replaces members, even if the
 //! leader that executes the change fails.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use samyama_raft::{Change, ChangeError, MemberId, MembershipState, NodeAddress, Role, parse_cluster_id};
-use support::*;
+
+use crate::support::*;
 
 /// Starts a node with a new id and an empty directory. The node waits to be added.
 fn join(cluster: &mut Cluster, id: MemberId) -> NodeAddress {

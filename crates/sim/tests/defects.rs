@@ -1,5 +1,4 @@
 //! Injects bugs, and verifies that the intended check detects each one.
-#![allow(clippy::unwrap_used)]
 
 use std::time::Duration;
 

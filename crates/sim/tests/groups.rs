@@ -1,6 +1,5 @@
 //! Many Raft groups on the same nodes, and changes of the members. Clients work on the checked database all
 //! the time, half of their reads rely on a lease, and their history is verified at the end.
-#![allow(clippy::unwrap_used)]
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,5 @@
 //! Reads on a leader's lease while clocks drift and leaders are replaced as early as the rules allow. A stale
 //! read shows as a history that is not linearizable.
-#![allow(clippy::unwrap_used)]
 
 use std::time::Duration;
 

@@ -1,6 +1,5 @@
 //! Scripted scenarios for the replica life cycle. Every third seed of `make long NAME=simulation` runs a
 //! random one.
-#![allow(clippy::unwrap_used)]
 
 use std::sync::Arc;
 use std::time::Duration;

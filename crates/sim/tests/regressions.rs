@@ -1,6 +1,5 @@
 //! Regression tests for bugs that the simulation found, each described in its test's comment. The setups are
 //! spelled out, so that changes to the random generator do not change what is tested.
-#![allow(clippy::unwrap_used)]
 
 use std::time::Duration;
 

@@ -4,7 +4,6 @@
 //! Three known problems cannot be replayed exactly. openraft#1802 and #1795 need single messages that are
 //! changed inside the library, and #1808 needs a change of the members while a snapshot is installed. The
 //! invariants look for their effects in every seed of `make long NAME=simulation`.
-#![allow(clippy::unwrap_used)]
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
 //! A small part of `make long NAME=simulation` that runs with the other tests: some seeds, and one of them twice.
-#![allow(clippy::unwrap_used)]
 
 use std::sync::{Arc, Weak};
 

@@ -1,7 +1,5 @@
 //! A test backend that interprets queries as simple commands.
 
-#![allow(clippy::expect_used)] // Setup failures should panic.
-
 use std::sync::Arc;
 
 use samyama_api::{

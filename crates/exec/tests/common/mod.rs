@@ -1,5 +1,4 @@
 //! Helper functions that create plan expressions and evaluate them on a small graph.
-#![allow(clippy::unwrap_used, clippy::expect_used, dead_code)]
 
 use std::sync::{Arc, LazyLock};
 

@@ -1,6 +1,5 @@
 //! Runs real nodes with real sockets and directories. Each node has its own runtime, so that dropping the
 //! runtime acts like a crash.
-#![allow(dead_code, clippy::unwrap_used, clippy::expect_used)]
 
 mod ports;
 
