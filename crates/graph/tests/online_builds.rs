@@ -1,7 +1,7 @@
 //! An online build must produce the same index as a full scan, whichever versions it followed.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -183,27 +183,31 @@ fn a_new_leader_enforces_a_constraint_whose_index_is_populating() {
     }
 }
 
-struct HeldFlag(Arc<AtomicBool>);
+struct HeldBytes(Arc<AtomicUsize>);
 
-impl BuildReservation for HeldFlag {
-    fn suspend(&mut self) {
-        self.0.store(false, Ordering::Relaxed);
-    }
-
-    fn renew(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
+impl BuildReservation for HeldBytes {
+    fn resize(&mut self, bytes: usize) {
+        self.0.store(bytes, Ordering::Relaxed);
     }
 }
 
 #[test]
-fn memory_is_reserved_during_each_full_scan() {
-    let (mut draft, is_held) = (populating(Some(IndexKind::Range)), Arc::new(AtomicBool::new(true)));
+fn a_rescan_reserves_the_current_size_of_the_index() {
+    let (mut draft, held) = (populating(Some(IndexKind::Range)), Arc::new(AtomicUsize::new(0)));
     let build = Arc::clone(draft.population(INDEX).unwrap());
-    build.reserve(1 << 20, |_| Ok::<_, ()>(HeldFlag(Arc::clone(&is_held)))).unwrap();
+    build.reserve(1 << 30, |_| Ok::<_, ()>(HeldBytes(Arc::clone(&held)))).unwrap();
+    build.run_round(&draft, &|| true).unwrap();
     for scan in 1..3 {
-        assert_eq!(build.run_round(&draft, &|| is_held.load(Ordering::Relaxed)).unwrap(), BuildRound::Done);
-        assert!(!is_held.load(Ordering::Relaxed));
         (scan * NODES..(scan + 1) * NODES).for_each(|id| draft.apply(&create(id, id)).unwrap());
+        let during = std::cell::Cell::new(0);
+        build
+            .run_round(&draft, &|| {
+                during.set(held.load(Ordering::Relaxed));
+                true
+            })
+            .unwrap();
+        let needed = draft.index_growth_bytes(&Effect::CreateIndex(build.index().unwrap().clone()));
+        assert_eq!((during.get(), held.load(Ordering::Relaxed)), (needed, 0));
     }
 }
 

@@ -17,6 +17,7 @@ from tests.support.transfer import command, content, write_backup
 import samyama
 from samyama._base.escaping import quoted_name
 from samyama._base.exit_codes import Exit
+from samyama._engine.config.schema import Limits
 from samyama._ops.cluster.seeding import Seeder
 from samyama._transfer import cypher_sink, selection
 from samyama._transfer.backup import logical
@@ -223,10 +224,21 @@ def test_an_existing_database_is_restored_atomically(server: samyama.Client) -> 
     assert len(server.execute("USE target SHOW RANGE INDEXES").value()) == 2
 
 
-def test_a_backup_that_exceeds_one_transaction_is_rejected_with_advice() -> None:
+def test_a_bulk_restore_with_a_schema_fits_an_empty_database() -> None:
     nodes = [NODE | {"n": id} for id in range(5_000)]
     source = logical.BackupSource(write_backup(Path("file"), [INDEX, *nodes]))
     with samyama.open() as db:
+        cypher_sink.TransactionSink(db.session()).write(source, print)
+        assert db.execute("MATCH (n) RETURN count(n)").value() == [5_000]
+        assert db.execute("SHOW RANGE INDEXES YIELD state").value() == ["ONLINE"]
+
+
+def test_a_backup_that_exceeds_one_transaction_is_rejected_with_advice() -> None:
+    large = NODE | {"n": 99, "p": {"text": "x" * (4 << 20)}}
+    source = logical.BackupSource(write_backup(Path("file"), [NODE, large]))
+    with samyama.open(
+        settings=samyama.Settings(limits=Limits(query_memory_bytes_max=1 << 20))
+    ) as db:
         with pytest.raises(ClientError, match="pass --database"):
             cypher_sink.TransactionSink(db.session()).write(source, print)
         assert db.execute("MATCH (n) RETURN count(n)").value() == [0]

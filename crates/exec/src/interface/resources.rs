@@ -205,34 +205,26 @@ pub struct Growth<'g> {
 pub struct Reservation {
     memory: Arc<dyn SharedMemory>,
     bytes: usize,
-    is_held: bool,
 }
 
 impl Reservation {
     /// # Errors
     /// Not enough memory is available.
     pub fn new(memory: Arc<dyn SharedMemory>, bytes: usize) -> Result<Self, ExecError> {
-        if memory.take(bytes) { Ok(Self { memory, bytes, is_held: true }) } else { Err(memory.rejection()) }
+        if memory.take(bytes) { Ok(Self { memory, bytes }) } else { Err(memory.rejection()) }
     }
 }
 
 impl BuildReservation for Reservation {
-    fn suspend(&mut self) {
-        if std::mem::replace(&mut self.is_held, false) {
-            self.memory.release(self.bytes);
-        }
-    }
-
-    fn renew(&mut self) {
-        if !std::mem::replace(&mut self.is_held, true) {
-            self.memory.overdraw(self.bytes);
-        }
+    fn resize(&mut self, bytes: usize) {
+        self.memory.overdraw(bytes);
+        self.memory.release(std::mem::replace(&mut self.bytes, bytes));
     }
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.suspend();
+        self.memory.release(self.bytes);
     }
 }
 

@@ -81,7 +81,7 @@ impl Graph {
         with_key.map(|index| value_bytes(&index.kind, value)).sum()
     }
 
-    fn build_bytes(&self, index: &IndexDefinition) -> usize {
+    pub(super) fn build_bytes(&self, index: &IndexDefinition) -> usize {
         let source = self.source_of(index.entities(), &index.keys);
         let ids = || source.scan(&|_| true);
         let IndexKind::Fulltext { analyzer, .. } = &index.kind else {

@@ -34,7 +34,7 @@ pub struct InFlightEntry {
 }
 
 enum EntryState {
-    /// The outarrived has not come yet.
+    /// The outcome has not arrived yet.
     Awaited,
     /// The entry timed out. It has no waiters, but its outcome is still pending.
     TimedOut,

@@ -180,13 +180,14 @@ impl Transaction {
     }
 
     /// Checks that it can commit with `added` more effects. The error describes the limit.
-    pub(super) fn check_size(&self, added: usize) -> Result<(), String> {
+    pub(super) fn check_size(&self, added: usize, head: &Draft) -> Result<(), String> {
         let count = self.effects.len() + added;
         if count > TRANSACTION_EFFECTS_MAX {
             return Err(format!("it has more than {TRANSACTION_EFFECTS_MAX} changes"));
         }
         // A schema change cannot be reordered with other commits, so the writer has to apply the whole transaction again.
-        if count > LIGHT_EFFECTS_MAX && self.estimated_at_bytes.is_some() {
+        // An empty database has no traffic to stall, and an atomic restore needs this.
+        if count > LIGHT_EFFECTS_MAX && self.estimated_at_bytes.is_some() && head.node_count() > 0 {
             return Err(format!("it combines a schema change with more than {LIGHT_EFFECTS_MAX} changes"));
         }
         Ok(())

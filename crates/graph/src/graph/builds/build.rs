@@ -35,30 +35,22 @@ pub struct SchemaBuild {
 
 /// Memory that is set aside for the entries of a build until it is dropped.
 pub trait BuildReservation: Send {
-    /// Releases the memory, because the entries are allocated.
-    fn suspend(&mut self);
-    /// Reserves it again, even above the limit, because the entries are about to be freed and rebuilt.
-    fn renew(&mut self);
+    /// Changes the amount, even if that exceeds the limit.
+    fn resize(&mut self, bytes: usize);
 }
 
+/// The memory for entries that no round has allocated yet.
 #[derive(Default)]
 struct Reservations {
-    /// Suspended, because a round has allocated their entries.
-    allocated: Vec<Box<dyn BuildReservation>>,
-    /// For the entries that the running round allocates.
+    /// For the running round. Between rounds, an empty one remains for a rescan to resize.
     current: Vec<Box<dyn BuildReservation>>,
     later: Vec<Box<dyn BuildReservation>>,
 }
 
 impl Reservations {
-    fn suspend_current(&mut self) {
-        self.current.iter_mut().for_each(|reservation| reservation.suspend());
-        self.allocated.append(&mut self.current);
-    }
-
-    fn renew_allocated(&mut self) {
-        self.allocated.iter_mut().for_each(|reservation| reservation.renew());
-        self.current.append(&mut self.allocated);
+    fn resize_current(&mut self, bytes: usize) {
+        self.current.truncate(1);
+        self.current.iter_mut().for_each(|reservation| reservation.resize(bytes));
     }
 }
 
@@ -136,7 +128,8 @@ impl SchemaBuild {
             .is_some_and(|old| old.source.changed_in(&source).len() * SCANS_PER_UPDATE > source.len())
         {
             // The new scan needs the memory of the old content, so no statement may take it.
-            lock(&self.reservations).renew_allocated();
+            let bytes = self.index().map_or(0, |index| graph.build_bytes(index));
+            lock(&self.reservations).resize_current(bytes);
             drop([&self.shared, &self.private].map(|slot| lock(&slot.content).take()));
         }
         self.run_in(&self.shared, graph, proceed)
@@ -163,7 +156,7 @@ impl SchemaBuild {
     ) -> Result<BuildRound, ApplyError> {
         let is_shared = std::ptr::eq(slot, &self.shared);
         if is_shared {
-            let Reservations { current, later, .. } = &mut *lock(&self.reservations);
+            let Reservations { current, later } = &mut *lock(&self.reservations);
             current.append(later);
         }
         let (earlier, is_running) = (self.nearest(graph).map(|(_, content)| content), Cell::new(true));
@@ -178,7 +171,7 @@ impl SchemaBuild {
         slot.set(built?);
         if is_shared {
             self.rounds.fetch_add(1, Ordering::Relaxed);
-            lock(&self.reservations).suspend_current();
+            lock(&self.reservations).resize_current(0);
         }
         Ok(BuildRound::Done)
     }
