@@ -115,7 +115,7 @@ def _settings(kind: str, files: Path, place: Path) -> dict[str, dict[str, Any]]:
             "key_file": str(files / "key.pem"),
             # The probes of `Cluster` do not use TLS.
             "clients": "optional",
-            "authority_file": str(files / "authority.pem"),
+            "ca_file": str(files / "ca.pem"),
             "peers": "required",
         }
     return settings
@@ -126,7 +126,7 @@ def _load(kind: str, cluster: Cluster, load: dict[str, Any], files: Path) -> Loa
         addresses=[cluster.leader().bolt],
         user=None if kind == "off" else "neo4j",
         password=None if kind == "off" else PASSWORD,
-        authority_file=str(files / "authority.pem") if "TLS" in kind else None,
+        ca_file=str(files / "ca.pem") if "TLS" in kind else None,
         connections=CONNECTIONS,
         **load,
     )

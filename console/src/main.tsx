@@ -37,7 +37,7 @@ function App() {
     );
   }
   if (!settings.value) return null;
-  if (!connection.value) return settings.value.logon ? <SignIn settings={settings.value} /> : null;
+  if (!connection.value) return settings.value.login ? <SignIn settings={settings.value} /> : null;
   const Page = PAGES[place.value.page];
   return (
     <>
@@ -55,7 +55,7 @@ async function start(): Promise<void> {
   void LOADERS[place.value.page]();
   try {
     const read = await readSettings();
-    if (!read.logon) await signIn(read);
+    if (!read.login) await signIn(read);
     settings.value = read;
   } catch (error) {
     problem.value = `The node is unreachable. ${asProblem(error).message}`;

@@ -112,7 +112,7 @@ groups:
       description: 'The leader is in a minority: it acknowledges nothing. If the others
         have a majority, they have elected another.'
       runbook: docs/operations/alerts/leader_isolated.md
-  - alert: SamyamaDiskHangs
+  - alert: SamyamaDiskStalled
     expr: samyama_log_sync_pending_ms > 5000
     for: 5s
     labels:
@@ -123,7 +123,7 @@ groups:
       description: The disk is unresponsive, so the node cannot flush or vote. Writes
         to the databases that it leads may wait, although it still sends heartbeats.
         [SamyamaSlowDisk](slow_disk.md) sees a sync only when it has ended.
-      runbook: docs/operations/alerts/disk_hangs.md
+      runbook: docs/operations/alerts/disk_stalled.md
   - alert: SamyamaSlowDisk
     expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(samyama_log_fsync_seconds_bucket[5m])))
       > 0.1
@@ -185,15 +185,15 @@ groups:
       description: Conflicts, leader changes or resource limits are causing driver
         retries, which add latency.
       runbook: docs/operations/alerts/transient_errors.md
-  - alert: SamyamaConnectionsRefused
-    expr: increase(samyama_bolt_connections_refused_total[10m]) > 0
+  - alert: SamyamaConnectionsRejected
+    expr: increase(samyama_bolt_connections_rejected_total[10m]) > 0
     for: 0s
     labels:
       severity: warning
     annotations:
       summary: '{{ $labels.instance }} rejected {{ $value }} connections.'
       description: '`limits.connections_max` is reached.'
-      runbook: docs/operations/alerts/connections_refused.md
+      runbook: docs/operations/alerts/connections_rejected.md
   - alert: SamyamaPlannerBusy
     expr: samyama_planner_queue_length > 10
     for: 60s
@@ -214,7 +214,7 @@ groups:
       summary: '{{ $value }} plans a second are compiled on {{ $labels.instance }}.'
       description: A compilation takes about a millisecond, and a cache hit a microsecond.
       runbook: docs/operations/alerts/plan_cache_misses.md
-  - alert: SamyamaLogGrows
+  - alert: SamyamaLogGrowing
     expr: samyama_log_bytes > 1073741824 + samyama_raft_snapshot_bytes
     for: 600s
     labels:
@@ -224,7 +224,7 @@ groups:
         }} bytes long.
       description: The log is not being compacted, because snapshots are failing or
         a follower is far behind. This slows down startup.
-      runbook: docs/operations/alerts/log_grows.md
+      runbook: docs/operations/alerts/log_growing.md
   - alert: SamyamaLogNotReclaimed
     expr: sum by (job, instance) (samyama_log_disk_bytes) > 4294967296 + 2 * sum by
       (job, instance) (samyama_log_bytes)
@@ -239,7 +239,7 @@ groups:
         entries stay. They do not grow, but many such databases add up.
       runbook: docs/operations/alerts/log_not_reclaimed.md
   - alert: SamyamaLogFull
-    expr: min by (job, instance) (samyama_log_has_room) == 0
+    expr: min by (job, instance) (samyama_log_has_space) == 0
     for: 5s
     labels:
       severity: critical
@@ -248,7 +248,7 @@ groups:
       description: The next log segment cannot be allocated. Reads continue, and acknowledged
         writes are safe. A leader transfers leadership to a node with free space.
       runbook: docs/operations/alerts/log_full.md
-  - alert: SamyamaCopyQuarantined
+  - alert: SamyamaReplicaQuarantined
     expr: samyama_database_is_quarantined == 1
     for: 5s
     labels:
@@ -259,8 +259,8 @@ groups:
       description: Its graph differs from that of a majority, or its files cannot
         be read. The node does not serve this database and keeps its files. Its other
         databases are unaffected.
-      runbook: docs/operations/alerts/copy_quarantined.md
-  - alert: SamyamaCertificateExpires
+      runbook: docs/operations/alerts/replica_quarantined.md
+  - alert: SamyamaCertificateExpiring
     expr: samyama_certificate_expires_seconds < 2592000
     for: 60s
     labels:
@@ -270,8 +270,8 @@ groups:
       description: Clients that check certificates refuse to connect to this node
         once its certificate has expired. With tls.peers, the other nodes do the same.
         Open connections stay open.
-      runbook: docs/operations/alerts/certificate_expires.md
-  - alert: SamyamaDiskFillsUp
+      runbook: docs/operations/alerts/certificate_expiring.md
+  - alert: SamyamaDiskFillingUp
     expr: samyama_disk_free_bytes < 0.5 * samyama_disk_total_bytes and predict_linear(samyama_disk_free_bytes[1h],
       14400) < 0
     for: 900s
@@ -281,7 +281,7 @@ groups:
       summary: The disk of {{ $labels.instance }} will be full within four hours.
       description: More than half of the disk is in use, and at the last hour's rate
         it will be full in four hours. The node then rejects writes ([SamyamaLogFull](log_full.md)).
-      runbook: docs/operations/alerts/disk_fills_up.md
+      runbook: docs/operations/alerts/disk_filling_up.md
   - alert: SamyamaMemoryHigh
     expr: samyama_memory_used_bytes > 0.8 * samyama_memory_limit_bytes
     for: 300s
@@ -347,7 +347,7 @@ groups:
       description: The node is in a crash loop. Likely causes are a failed disk, a
         corrupt log or insufficient memory.
       runbook: docs/operations/alerts/restart_loop.md
-  - alert: SamyamaArchiveBehind
+  - alert: SamyamaArchiveLagging
     expr: min by (job, database) (samyama_archive_lag_ms) > 60000
     for: 60s
     labels:
@@ -358,7 +358,7 @@ groups:
       description: Transactions were committed that `samyama archive` has not stored.
         They are not protected against losing all disks. If they expire from the history
         first, the archive will have a gap.
-      runbook: docs/operations/alerts/archive_behind.md
+      runbook: docs/operations/alerts/archive_lagging.md
   - alert: SamyamaArchiveMissing
     expr: count by (job) (max_over_time(samyama_archive_lag_ms[24h])) unless count
       by (job) (samyama_archive_lag_ms)
@@ -370,7 +370,7 @@ groups:
       description: The cluster had an archive within the last day, and no archiver
         has reported since the nodes were started.
       runbook: docs/operations/alerts/archive_missing.md
-  - alert: SamyamaVersionsDiffer
+  - alert: SamyamaVersionMismatch
     expr: count by (job) (count by (job, version) (samyama_build_info)) > 1
     for: 3600s
     labels:
@@ -378,4 +378,4 @@ groups:
     annotations:
       summary: The nodes of {{ $labels.job }} run {{ $value }} versions.
       description: A rolling upgrade is incomplete.
-      runbook: docs/operations/alerts/versions_differ.md
+      runbook: docs/operations/alerts/version_mismatch.md

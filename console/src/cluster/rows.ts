@@ -22,7 +22,7 @@ export interface ReplicationRow {
   voter: boolean;
   lagEntries: bigint | null;
   lagMillis: bigint | null;
-  answeredMillis: bigint | null;
+  lastContactMillis: bigint | null;
 }
 
 export interface ArchiveRow {

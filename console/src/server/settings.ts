@@ -6,7 +6,7 @@ export interface NodeSettings {
   /** Host and port for Bolt, as this browser reaches them. */
   bolt: string;
   /** Whether users have to sign in. */
-  logon: boolean;
+  login: boolean;
 }
 
 export async function readSettings(): Promise<NodeSettings> {

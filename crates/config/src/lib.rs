@@ -82,7 +82,7 @@ pub struct Tls {
     /// For the connections between the nodes. Python checks that the files exist if this is not `Off`.
     pub peers: TlsUse,
     /// The CAs that sign the certificates of all nodes.
-    pub authority_file: String,
+    pub ca_file: String,
 }
 
 /// Whether connections use TLS.
@@ -126,7 +126,7 @@ pub struct Cluster {
     pub dial: BTreeMap<String, String>,
     /// The file of shared secrets that authenticate peers. Empty if unset.
     pub secret_file: String,
-    pub unproven_peers_allowed: bool,
+    pub allow_unauthenticated_peers: bool,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -245,7 +245,7 @@ pub struct LimitsSection {
 pub struct SharesSection {
     pub user_percent: u64,
     pub database_percent: u64,
-    pub processor_percent: u64,
+    pub cpu_percent: u64,
     pub percent_by_user: BTreeMap<String, u64>,
     pub percent_by_database: BTreeMap<String, u64>,
     /// The key `*` sets the default.
@@ -389,7 +389,7 @@ impl Config {
             dial,
             secret_file: (!self.cluster.secret_file.is_empty())
                 .then(|| self.cluster.secret_file.clone().into()),
-            unproven_peers_allowed: self.cluster.unproven_peers_allowed,
+            allow_unauthenticated_peers: self.cluster.allow_unauthenticated_peers,
             tls: None,
             directory: (!directory.is_empty()).then(|| directory.into()),
             election_timeout_ms_min: self.raft.election_timeout_ms_min,

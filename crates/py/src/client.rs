@@ -255,10 +255,10 @@ impl Client {
 impl Client {
     /// Connects to `host:port` and logs in with `credentials`, an optional user name and password. Raises the
     /// server's error if they are rejected. `verify` is None to disable TLS and False to accept any
-    /// certificate. Otherwise the server's CA must be in the PEM file `authority_file`, or in the system
+    /// certificate. Otherwise the server's CA must be in the PEM file `ca_file`, or in the system
     /// trust store if no file is given.
     #[staticmethod]
-    #[pyo3(signature = (address, user_agent, timeout_s, credentials, verify = None, authority_file = None))]
+    #[pyo3(signature = (address, user_agent, timeout_s, credentials, verify = None, ca_file = None))]
     fn connect(
         py: Python<'_>,
         address: &str,
@@ -266,14 +266,14 @@ impl Client {
         timeout_s: f64,
         credentials: Option<(String, String)>,
         verify: Option<bool>,
-        authority_file: Option<PathBuf>,
+        ca_file: Option<PathBuf>,
     ) -> PyResult<Self> {
         let auth = credentials.map_or_else(Auth::none, |(user, password)| Auth {
             scheme: "basic".into(),
             principal: Some(user.into()),
             credentials: Some(password.into()),
         });
-        let trust = verify.map(|verify| match authority_file {
+        let trust = verify.map(|verify| match ca_file {
             _ if !verify => Trust::AnyCertificate,
             Some(file) => Trust::CaFile(file),
             None => Trust::System,

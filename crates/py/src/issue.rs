@@ -14,13 +14,13 @@ fn to_pem_pair(issued: Result<Issued, IssueError>) -> PyResult<Pair> {
 
 /// Generates a CA for signing node certificates.
 #[pyfunction]
-pub fn make_authority(name: &str, days: u32) -> PyResult<Pair> {
-    to_pem_pair(samyama_tls::make_authority(name, days))
+pub fn make_ca(name: &str, days: u32) -> PyResult<Pair> {
+    to_pem_pair(samyama_tls::make_ca(name, days))
 }
 
-/// Generates a node certificate for the given hosts, signed by a CA from `make_authority`.
+/// Generates a node certificate for the given hosts, signed by a CA from `make_ca`.
 #[pyfunction]
-pub fn make_certificate(authority: Pair, name: &str, hosts: Vec<String>, days: u32) -> PyResult<Pair> {
-    let (certificate, key) = authority;
+pub fn make_certificate(ca: Pair, name: &str, hosts: Vec<String>, days: u32) -> PyResult<Pair> {
+    let (certificate, key) = ca;
     to_pem_pair(samyama_tls::make_certificate(&Issued { certificate, key }, name, &hosts, days))
 }

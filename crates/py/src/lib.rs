@@ -128,7 +128,7 @@ mod _core {
     #[pymodule_export]
     use super::is_optimized;
     #[pymodule_export]
-    use super::issue::{make_authority, make_certificate};
+    use super::issue::{make_ca, make_certificate};
     #[pymodule_export]
     use super::load::load;
     #[pymodule_export]

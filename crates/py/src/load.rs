@@ -19,8 +19,8 @@ use crate::panics::detached;
 struct Encrypted(TlsConnector);
 
 impl Encrypted {
-    fn new(authority_file: PathBuf) -> PyResult<Self> {
-        let configuration = client_configuration(&Trust::CaFile(authority_file))
+    fn new(ca_file: PathBuf) -> PyResult<Self> {
+        let configuration = client_configuration(&Trust::CaFile(ca_file))
             .map_err(|error| PyOSError::new_err(error.to_string()))?;
         Ok(Self(TlsConnector::from(Arc::new(configuration))))
     }
@@ -41,7 +41,7 @@ impl Connect for Encrypted {
 #[pyfunction]
 pub fn load(py: Python<'_>, spec: &str) -> PyResult<String> {
     let spec: Spec = serde_json::from_str(spec).map_err(|error| PyValueError::new_err(error.to_string()))?;
-    let encrypted = spec.authority_file.as_ref().map(|file| Encrypted::new(file.into())).transpose()?;
+    let encrypted = spec.ca_file.as_ref().map(|file| Encrypted::new(file.into())).transpose()?;
     let report = detached(py, || match &encrypted {
         None => run(&spec, &Plain),
         Some(encrypted) => run(&spec, encrypted),

@@ -158,7 +158,7 @@ fn open_disk(parent: &Directory, name: &str) -> io::Result<RealDisk> {
 /// no other use. Otherwise the peer port stays closed, to reduce the attack surface.
 fn expects_peers(config: &NodeConfig, identity: &Identity) -> bool {
     let is_alone = config.members.len() <= 1 && identity.initial_member;
-    let expects_others = config.secret_file.is_some() || config.unproven_peers_allowed;
+    let expects_others = config.secret_file.is_some() || config.allow_unauthenticated_peers;
     config.directory.is_some() && (!is_alone || expects_others)
 }
 

@@ -79,7 +79,7 @@ pub struct MemberStatus {
     /// How long ago this follower was last known to have every entry, in milliseconds.
     pub lag_ms: Option<u64>,
     /// How long ago this member last responded, in milliseconds.
-    pub answered_ms_ago: Option<u64>,
+    pub last_contact_ms: Option<u64>,
     /// While the leader sends a snapshot to this member: the bytes that have arrived, and the size of the
     /// snapshot.
     pub snapshot_bytes: Option<(u64, u64)>,

@@ -233,8 +233,8 @@ fn leadership_is_not_transferred_to_an_unresponsive_node() {
         let member = &cluster.members[&leader];
         let before = member.node.status();
         // A leader of a later term has never heard from the crashed node.
-        let answered_ms_ago = before.members.iter().find(|member| member.id == gone)?.answered_ms_ago;
-        if answered_ms_ago.is_some_and(|silent_ms| silent_ms <= 200) {
+        let last_contact_ms = before.members.iter().find(|member| member.id == gone)?.last_contact_ms;
+        if last_contact_ms.is_some_and(|silent_ms| silent_ms <= 200) {
             return None;
         }
         let outcome = member.block(member.node.transfer_leadership(Some(gone), Duration::from_millis(700)));

@@ -64,7 +64,7 @@ impl Encryption {
         let certificates = Certificates::load(Files {
             certificate: config.certificate_file.clone().into(),
             key: config.key_file.clone().into(),
-            ca_file: (config.peers != TlsUse::Off).then(|| config.authority_file.clone().into()),
+            ca_file: (config.peers != TlsUse::Off).then(|| config.ca_file.clone().into()),
         })?;
         let peer_tls = certificates.peer_tls().map(watch::Sender::new);
         Ok(Self { certificates: Some(Arc::new(certificates)), clients, peer_tls })

@@ -115,7 +115,7 @@ impl BoltListener {
                 Ok(Err(error)) => {
                     throttle.record(address);
                     if let ConnectionError::Page(reason) = &error {
-                        audit.record(Event::LogonFailed, Actor::new("", address), reason);
+                        audit.record(Event::LoginFailed, Actor::new("", address), reason);
                     }
                     match bolt_listener.error_throttle.due() {
                         Some(suppressed) => {

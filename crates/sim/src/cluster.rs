@@ -166,7 +166,7 @@ impl Cluster {
             joins: self.id.get().copied().filter(|_| self.is_spare(id)),
             dial: BTreeMap::new(),
             secret_file: None,
-            unproven_peers_allowed: false,
+            allow_unauthenticated_peers: false,
             tls: None,
             directory: None,
             election_timeout_ms_min: self.setup.election_timeout_ms.0,

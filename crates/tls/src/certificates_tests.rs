@@ -7,7 +7,7 @@ use rustls::{ClientConnection, ServerConnection};
 use tempfile::TempDir;
 
 use super::*;
-use crate::{Issued, Trust, client_configuration, make_authority, make_certificate};
+use crate::{Issued, Trust, client_configuration, make_ca, make_certificate};
 
 const DAY_S: i64 = 24 * 60 * 60;
 
@@ -19,8 +19,8 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
-        let fixture = Self { directory: TempDir::new().unwrap(), ca: make_authority("test", 365).unwrap() };
-        fixture.write("authority.pem", &fixture.ca.certificate);
+        let fixture = Self { directory: TempDir::new().unwrap(), ca: make_ca("test", 365).unwrap() };
+        fixture.write("ca.pem", &fixture.ca.certificate);
         fixture.renew(90);
         fixture
     }
@@ -90,13 +90,13 @@ fn about_days(certificates: &Certificates, days: i64) -> bool {
 fn clients_verify_the_ca_and_the_host_name() {
     let fixture = Fixture::new();
     let certificates = fixture.load().unwrap();
-    let ours = Trust::CaFile(fixture.path("authority.pem"));
+    let ours = Trust::CaFile(fixture.path("ca.pem"));
     for host in ["db.example.org", "10.0.0.1"] {
         fixture.handshake(&certificates, &ours, host).unwrap();
     }
     let stranger = fixture.handshake(&certificates, &ours, "other.example.org").unwrap_err();
     assert!(matches!(stranger, Error::InvalidCertificate(_)), "{stranger}");
-    fixture.write("authority.pem", &make_authority("another", 1).unwrap().certificate);
+    fixture.write("ca.pem", &make_ca("another", 1).unwrap().certificate);
     let unknown = fixture.handshake(&certificates, &ours, "db.example.org").unwrap_err();
     assert!(matches!(unknown, Error::InvalidCertificate(_)), "{unknown}");
     fixture.handshake(&certificates, &Trust::AnyCertificate, "other.example.org").unwrap();
@@ -164,21 +164,21 @@ fn errors_name_the_file_and_what_is_wrong() {
 #[test]
 fn nodes_use_only_certificates_that_the_others_accept() {
     let fixture = Fixture::new();
-    let load = || fixture.load_with(Some("authority.pem"));
+    let load = || fixture.load_with(Some("ca.pem"));
     assert!(fixture.load().unwrap().peer_tls().is_none());
     let certificates = load().unwrap();
     let present = || certificates.peer_tls().unwrap().0;
     let before = present();
     assert!(certificates.look().is_none());
 
-    fixture.write("authority.pem", &make_authority("another", 1).unwrap().certificate);
+    fixture.write("ca.pem", &make_ca("another", 1).unwrap().certificate);
     let error = load().err().expect("the node has a certificate from the old CA").to_string();
-    assert!(error.contains("authority.pem: does not accept this node's own certificate"), "{error}");
+    assert!(error.contains("ca.pem: does not accept this node's own certificate"), "{error}");
     assert!(certificates.look().is_none());
     assert!(certificates.look().expect("the files have settled").is_err());
     assert!(Arc::ptr_eq(&present(), &before), "the old files stay in use");
 
-    fixture.write("authority.pem", &fixture.ca.certificate);
+    fixture.write("ca.pem", &fixture.ca.certificate);
     assert!(certificates.look().is_none());
     certificates.look().expect("the files have settled").unwrap();
     assert!(!Arc::ptr_eq(&present(), &before));
@@ -189,7 +189,7 @@ fn a_certificate_expires_with_its_ca() {
     let fixture = Fixture::new();
     fixture.renew(4_000);
     assert!(about_days(&fixture.load().unwrap(), 365));
-    let ended = make_authority("ended", 0).unwrap();
+    let ended = make_ca("ended", 0).unwrap();
     let refused = make_certificate(&ended, "node", &["a".into()], 10).unwrap_err();
     assert!(refused.to_string().contains("has expired"), "{refused}");
 }

@@ -32,7 +32,7 @@ pub enum IssueError {
 }
 
 /// Creates a CA with this name, which can sign the certificates of nodes.
-pub fn make_authority(name: &str, days: u32) -> Result<Issued, IssueError> {
+pub fn make_ca(name: &str, days: u32) -> Result<Issued, IssueError> {
     let mut parameters = valid_for(CertificateParams::default(), now() + DAY * days);
     parameters.distinguished_name = named(name);
     // It may sign certificates, but not intermediate CAs.

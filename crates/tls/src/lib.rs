@@ -4,7 +4,7 @@
 //!   the files change, so that a node gets a new certificate without a restart.
 //! - [`NodeConfigurations`] are for TLS between nodes, in which both sides present a certificate.
 //! - [`client_configuration`] is for clients of nodes: it says which servers they trust.
-//! - [`make_authority`] and [`make_certificate`] issue the certificates of a new cluster.
+//! - [`make_ca`] and [`make_certificate`] issue the certificates of a new cluster.
 //!
 //! This crate opens no connections and starts no tasks. The caller decides when to check the files for
 //! changes.
@@ -23,7 +23,7 @@ mod nodes;
 pub use certificates::{Certificates, Files};
 pub use client::{Trust, client_configuration, explain};
 pub use files::TlsError;
-pub use issue::{IssueError, Issued, make_authority, make_certificate};
+pub use issue::{IssueError, Issued, make_ca, make_certificate};
 pub use nodes::NodeConfigurations;
 
 /// Returns the crypto provider that all configurations use.

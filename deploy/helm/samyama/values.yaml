@@ -13,11 +13,11 @@ image:
 replicas: 3
 # How many of them form the cluster at its first start: 1, 3, 5 or 7. Never change this later. Further pods wait until
 # they are added with `samyama cluster add`.
-firstMembers: 3
+initialMembers: 3
 # New ids for pods that have lost their disks, because ids cannot be reused. {"2": 4} means that pod samyama-2 is node 4
 # from now on. It waits until `samyama cluster replace` substitutes it for node 2.
 newIds: {}
-# The cluster's id, `cluster_id` in /status. Pods that join the cluster later need it: those above firstMembers, and
+# The cluster's id, `cluster_id` in /status. Pods that join the cluster later need it: those above initialMembers, and
 # those in newIds.
 clusterId: ""
 

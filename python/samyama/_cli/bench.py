@@ -83,7 +83,7 @@ def run(
     servers, ca = _servers(addresses)
     load = Load(
         addresses=servers,
-        authority_file=ca,
+        ca_file=ca,
         statement=statement,
         parameters=dict(_parameter(text) for text in parameters),
         connections=connections,

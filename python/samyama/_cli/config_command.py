@@ -66,9 +66,9 @@ def _warnings(settings: Settings) -> Iterator[str]:
             "security.authentication is off: anyone who can reach the ports can read and change everything"
         )
     cluster = settings.cluster
-    if cluster.unproven_peers_allowed:
+    if cluster.allow_unauthenticated_peers:
         yield (
-            "cluster.unproven_peers_allowed: nodes without the cluster's secret are accepted;"
+            "cluster.allow_unauthenticated_peers: nodes without the cluster's secret are accepted;"
             " set it to false as soon as all members have the secret"
         )
     if len(cluster.members) <= 1 and not cluster.join and not cluster.id:

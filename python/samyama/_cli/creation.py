@@ -42,10 +42,10 @@ def create(directory: Path, nodes: str, days: int) -> None:
     echo(f"Created {directory}. Copy each directory to its machine, and start the node in it:")
     for node, host in zip(created, hosts, strict=True):
         echo(f"  {node} to {host}, then: cd {node.name} && samyama server")
-    echo(f"Clients need {directory}/authority.pem:")
-    echo(f"  samyama shell --ca {directory}/authority.pem neo4j+s://{hosts[0]}")
+    echo(f"Clients need {directory}/ca.pem:")
+    echo(f"  samyama shell --ca {directory}/ca.pem neo4j+s://{hosts[0]}")
     echo(
-        f"Keep {directory}/authority.key off the nodes: `samyama cluster renew {directory}` signs new certificates with"
+        f"Keep {directory}/ca.key off the nodes: `samyama cluster renew {directory}` signs new certificates with"
         " it."
     )
 

@@ -29,7 +29,7 @@ class Follower(msgspec.Struct, frozen=True, kw_only=True):
     matched: int | None = None
     lag_entries: int | None = None
     lag_ms: int | None = None
-    answered_ms_ago: int | None = None
+    last_contact_ms: int | None = None
     #: While the member receives a snapshot: the bytes received, and the total.
     snapshot_bytes: tuple[int, int] | None = None
 
@@ -95,7 +95,7 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     id: int
     cluster_id: str = ""
     #: Why the node currently rejects writes, such as a full disk. It still serves reads.
-    shortage: str | None = None
+    disk_full_reason: str | None = None
     #: Whether the node is so close to its memory limit that it rejects writes that add data.
     memory_is_full: bool = False
     #: The age of the oldest pending log sync, or 0.

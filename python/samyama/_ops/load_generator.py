@@ -60,8 +60,8 @@ class Load(msgspec.Struct, frozen=True, kw_only=True):
     databases: list[str] = []
     user: str | None = None
     password: str | None = None
-    #: The authority of the servers' certificates, as a PEM file. None: connections are not encrypted.
-    authority_file: str | None = None
+    #: The CA of the servers' certificates, as a PEM file. None: connections are not encrypted.
+    ca_file: str | None = None
     parameters: dict[str, Generator] = {}
     connections: int = 1
     depth: int = 1

@@ -22,7 +22,7 @@ GAUGES = (
     "samyama_statements_running",
     "samyama_results_waiting",
     "samyama_results_unsent_bytes",
-    "samyama_memory_taken_bytes",
+    "samyama_memory_reserved_bytes",
     "samyama_pool_threads_busy",
     "samyama_planner_queue_length",
 )

@@ -53,7 +53,7 @@ def test_idle_clients_cannot_exhaust_the_file_descriptors_of_the_log() -> None:
         wait_until(
             "the rejections",
             lambda: (
-                node.metrics()["samyama_bolt_connections_refused_total"] >= len(idle) - 150 - 32
+                node.metrics()["samyama_bolt_connections_rejected_total"] >= len(idle) - 150 - 32
             ),
         )
         assert open_files(node) < 300, "a reserve is left"

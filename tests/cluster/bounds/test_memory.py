@@ -76,7 +76,7 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGr
         assert set(outcomes) == {"1500000", POOL_IS_EMPTY}, outcomes
         wait_until(
             "all memory to be released",
-            lambda: node.metrics()["samyama_memory_taken_bytes"] == 0,
+            lambda: node.metrics()["samyama_memory_reserved_bytes"] == 0,
         )
 
         # The graph grows to its limit. Other operations still work.
@@ -95,7 +95,7 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGr
             connection.run("MATCH (n:Filler {i: 2}) DELETE n")
             left = connection.run("MATCH (n) RETURN count(n)").value
         assert left == nodes - nodes // 10_000
-        assert node.metrics()['samyama_memory_refusals_total{wanted_by="graph"}'] > 0
+        assert node.metrics()['samyama_memory_rejections_total{consumer="graph"}'] > 0
 
         # In a smaller container it does not start, and says what it needs.
         node.stop()
@@ -222,7 +222,7 @@ def test_an_idle_connection_keeps_no_memory_of_its_last_request() -> None:
         client.run("RETURN size($text)", {"text": "x" * 4 * MIB})
         node = cluster.nodes[0]
         wait_until(
-            "the memory to be free", lambda: not node.metrics()["samyama_memory_taken_bytes"]
+            "the memory to be free", lambda: not node.metrics()["samyama_memory_reserved_bytes"]
         )
 
 
@@ -238,14 +238,14 @@ def test_partially_received_messages_are_charged() -> None:
             with suppress(ConnectionLost):
                 for _ in range(600):
                     client.send_raw(chunk)
-        rejected = node.metrics()['samyama_memory_refusals_total{wanted_by="statements"}']
+        rejected = node.metrics()['samyama_memory_rejections_total{consumer="statements"}']
         assert rejected >= 3, "ten clients sent 400 MB"
         assert node.metrics()["samyama_process_resident_memory_bytes"] < 400 * MIB
         assert run(node, "RETURN 1") == "1"
         clients.close()
         wait_until(
             "the memory to be free again",
-            lambda: node.metrics()["samyama_memory_taken_bytes"] == 0,
+            lambda: node.metrics()["samyama_memory_reserved_bytes"] == 0,
             10,
         )
         assert run(node, "CREATE (n) RETURN 1") == "1"

@@ -142,7 +142,7 @@ def run(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ru
 
 def failed_logins(cluster: Cluster, user: str) -> int:
     events = [event for node in cluster for event in audit(node)]
-    return sum(event["event"] == "logon_failed" and event["user"] == user for event in events)
+    return sum(event["event"] == "login_failed" and event["user"] == user for event in events)
 
 
 def test_the_table_has_every_command_that_logs_in() -> None:

@@ -163,7 +163,7 @@ def test_a_graph_that_does_not_fit_is_rejected_and_the_node_continues(tmp_path: 
             cwd=tmp_path,
         )
         assert (done.returncode, "does not fit" in done.stderr) == (4, True), done.stderr
-        assert node.metrics()['samyama_memory_refusals_total{wanted_by="graph"}'] == 1
+        assert node.metrics()['samyama_memory_rejections_total{consumer="graph"}'] == 1
         assert [replica.name for replica in node.status().databases] == ["neo4j"]
 
 

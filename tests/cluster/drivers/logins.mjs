@@ -152,14 +152,14 @@ checks.every_scheme_and_trust = async () => {
   })
   for (const scheme of ['bolt', 'neo4j']) {
     assert.equal(await loginAs(ADMINISTRATOR, { scheme: `${scheme}+ssc` }), 'neo4j')
-    assert.equal(await loginAs(ADMINISTRATOR, { scheme, ...trusting('authority.pem') }), 'neo4j')
+    assert.equal(await loginAs(ADMINISTRATOR, { scheme, ...trusting('ca.pem') }), 'neo4j')
     for (const rejected of [
       { scheme, ...trusting('other_ca.pem') },
       // The system does not trust the CA.
       { scheme: `${scheme}+s` }
     ]) assert.equal((await raised(() => loginAs(ADMINISTRATOR, rejected))).code, 'ServiceUnavailable')
   }
-  const named = { scheme: 'bolt', host: address.replace(/.*:/, 'localhost:'), ...trusting('authority.pem') }
+  const named = { scheme: 'bolt', host: address.replace(/.*:/, 'localhost:'), ...trusting('ca.pem') }
   assert.equal((await raised(() => loginAs(ADMINISTRATOR, named))).code, 'ServiceUnavailable')
 }
 

@@ -1,7 +1,7 @@
 """Users, passwords and TLS with the Neo4j Python driver. Run as: ``logins.py HOST:PORT PASSWORD DIRECTORY``.
 
 The password is that of the administrator ``neo4j``. The server accepts clients with and without TLS. The directory
-has the server's CA certificate (``authority.pem``), and an unrelated one (``other_ca.pem``). The certificate names
+has the server's CA certificate (``ca.pem``), and an unrelated one (``other_ca.pem``). The certificate names
 the host by IP address, and not as ``localhost``.
 
 The expected errors are those of Neo4j 5.26.
@@ -194,8 +194,7 @@ def every_scheme_and_trust(server: Server) -> None:
         return run_query(server, server.administrator, scheme=scheme, **settings)
 
     own, other = (
-        neo4j.TrustCustomCAs(str(server.certificates / file))
-        for file in ("authority.pem", "other_ca.pem")
+        neo4j.TrustCustomCAs(str(server.certificates / file)) for file in ("ca.pem", "other_ca.pem")
     )
     for scheme in ("bolt", "neo4j"):
         assert run_query(server, server.administrator, scheme=f"{scheme}+ssc") == "neo4j"

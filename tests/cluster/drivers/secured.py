@@ -17,7 +17,7 @@ PASSWORD = "the administrator's"
 def secured_cluster(nodes: int, directory: Path) -> Cluster:
     """Create a cluster without starting it, and write its CA and an unrelated CA to ``directory``."""
     ca = trustme.CA()
-    ca.cert_pem.write_to_path(directory / "authority.pem")
+    ca.cert_pem.write_to_path(directory / "ca.pem")
     trustme.CA().cert_pem.write_to_path(directory / "other_ca.pem")
     issued = ca.issue_cert("127.0.0.1")
     certificate, key = directory / "node.pem", directory / "node.key"

@@ -73,7 +73,7 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     created = samyama_command("cluster", "create", str(directory), "--nodes", host)
     assert created.returncode == 0, created.stderr
     trust_store = directory / "trust.p12"
-    certificate = ("-alias", "people", "-file", str(directory / "authority.pem"))
+    certificate = ("-alias", "people", "-file", str(directory / "ca.pem"))
     store = ("-keystore", str(trust_store), "-storepass", "changeit")
     subprocess.run(["keytool", "-importcert", "-noprompt", *certificate, *store], check=True)
 
@@ -86,7 +86,7 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
         "SAMYAMA_INITIAL_PASSWORD": PASSWORD,
     }
     with pytest.MonkeyPatch.context() as patched:
-        patched.setenv("SSL_CERT_FILE", str(directory / "authority.pem"))
+        patched.setenv("SSL_CERT_FILE", str(directory / "ca.pem"))
         node.start()
         try:
             node.wait_ready()

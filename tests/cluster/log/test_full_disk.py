@@ -65,8 +65,8 @@ def test_a_single_node_rejects_writes_serves_reads_and_recovers_automatically() 
             assert "until space is freed" in rejected.message, "the message gives the remedy"
             # Reads continue, including linearizable ones. The node is ready and reports the problem.
             assert connection.run("MATCH (n:N) RETURN count(n)").value == acknowledged
-            assert "no space" in (node.status().shortage or "")
-            assert node.metrics()["samyama_log_has_room"] == 0
+            assert "no space" in (node.status().disk_full_reason or "")
+            assert node.metrics()["samyama_log_has_space"] == 0
         assert node.alive, "a full disk must not stop the node"
         # The node restarts after a kill even with no free space.
         assert disk.free_bytes < 4096
@@ -82,7 +82,7 @@ def test_a_single_node_rejects_writes_serves_reads_and_recovers_automatically() 
             disk.free()
             assert retrying.result().value == 2
             assert write(connection, -1) is None
-        assert node.status().shortage is None
+        assert node.status().disk_full_reason is None
         assert count(node) == acknowledged + 3
 
 
@@ -99,7 +99,9 @@ def test_with_three_full_disks_writes_are_rejected_and_reads_survive_an_election
         # node that still has space would take over, and accept a few more writes.
         with BoltConnection(cluster.leader().bolt, timeout_s=30) as connection:
             connection.run("CREATE (:N {filler: $filler})", {"filler": "x" * 600_000})
-        wait_until("three full disks", lambda: all(node.status().shortage for node in cluster), 30)
+        wait_until(
+            "three full disks", lambda: all(node.status().disk_full_reason for node in cluster), 30
+        )
         leader, follower = cluster.leader(), cluster.followers()[0]
         with BoltConnection(follower.bolt, timeout_s=30) as connection:
             rejected = write(connection, 0)
@@ -147,7 +149,9 @@ def test_one_full_disk_of_three_does_not_block_writes_and_the_node_catches_up(ro
         if role == "the leader":
             assert cluster.leader() is not node, "leadership was transferred"
         assert node.alive
-        assert "no space" in (node.status().shortage or ""), "its disk was full all the time"
+        assert "no space" in (node.status().disk_full_reason or ""), (
+            "its disk was full all the time"
+        )
         disks[node.id].free()
         cluster.wait_converged()
         assert count(node) == acknowledged

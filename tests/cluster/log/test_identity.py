@@ -127,7 +127,7 @@ def test_the_first_node_of_a_grown_cluster_does_not_bootstrap_again() -> None:
 
 
 def test_only_a_caller_with_the_secret_can_tell_a_node_that_it_was_wiped() -> None:
-    with Cluster(1, settings={"cluster": {"unproven_peers_allowed": True}}) as cluster:
+    with Cluster(1, settings={"cluster": {"allow_unauthenticated_peers": True}}) as cluster:
         node, secret = cluster.nodes[0], cluster.secret_file.read_bytes().strip()
         own = read_identity(node.directory / "data").incarnation
 

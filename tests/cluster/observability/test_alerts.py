@@ -205,14 +205,14 @@ CASES = [
         + series("samyama_statements_total", always(0), kind="write"),
     ),
     AlertCase(
-        "SamyamaConnectionsRefused",
+        "SamyamaConnectionsRejected",
         True,
-        series("samyama_bolt_connections_refused_total", step_at(3900, 1)),
+        series("samyama_bolt_connections_rejected_total", step_at(3900, 1)),
     ),
     AlertCase(
-        "SamyamaConnectionsRefused",
+        "SamyamaConnectionsRejected",
         False,
-        series("samyama_bolt_connections_refused_total", step_at(100, 9)),
+        series("samyama_bolt_connections_rejected_total", step_at(100, 9)),
     ),
     AlertCase("SamyamaPlannerBusy", True, series("samyama_planner_queue_length", always(50))),
     AlertCase(
@@ -231,7 +231,7 @@ CASES = [
         series("samyama_plan_cache_lookups_total", growing(20), outcome="hit_raw"),
     ),
     AlertCase(
-        "SamyamaLogGrows",
+        "SamyamaLogGrowing",
         True,
         [
             *series("samyama_log_bytes", always(2e9)),
@@ -239,7 +239,7 @@ CASES = [
         ],
     ),
     AlertCase(
-        "SamyamaLogGrows",
+        "SamyamaLogGrowing",
         False,
         [
             *series("samyama_log_bytes", always(2e9)),
@@ -247,18 +247,20 @@ CASES = [
         ],
     ),
     AlertCase(
-        "SamyamaCertificateExpires",
+        "SamyamaCertificateExpiring",
         True,
         series("samyama_certificate_expires_seconds", always(2e7), always(2e6)),
     ),
     AlertCase(
-        "SamyamaCertificateExpires",
+        "SamyamaCertificateExpiring",
         False,
         series("samyama_certificate_expires_seconds", always(2e7)),
     ),
-    AlertCase("SamyamaCopyQuarantined", True, series("samyama_database_is_quarantined", always(1))),
     AlertCase(
-        "SamyamaCopyQuarantined", False, series("samyama_database_is_quarantined", always(0))
+        "SamyamaReplicaQuarantined", True, series("samyama_database_is_quarantined", always(1))
+    ),
+    AlertCase(
+        "SamyamaReplicaQuarantined", False, series("samyama_database_is_quarantined", always(0))
     ),
     *(
         AlertCase(
@@ -272,15 +274,15 @@ CASES = [
         )
         for fires, needed_bytes in ((True, 1e6), (False, 4e9))
     ),
-    AlertCase("SamyamaDiskHangs", True, series("samyama_log_sync_pending_ms", growing(1_000))),
-    AlertCase("SamyamaDiskHangs", False, series("samyama_log_sync_pending_ms", always(40))),
-    AlertCase("SamyamaLogFull", True, series("samyama_log_has_room", always(0))),
-    AlertCase("SamyamaLogFull", False, series("samyama_log_has_room", always(1))),
-    AlertCase("SamyamaDiskFillsUp", True, disk(free=lambda at: 40e9 - 4e6 * at)),
+    AlertCase("SamyamaDiskStalled", True, series("samyama_log_sync_pending_ms", growing(1_000))),
+    AlertCase("SamyamaDiskStalled", False, series("samyama_log_sync_pending_ms", always(40))),
+    AlertCase("SamyamaLogFull", True, series("samyama_log_has_space", always(0))),
+    AlertCase("SamyamaLogFull", False, series("samyama_log_has_space", always(1))),
+    AlertCase("SamyamaDiskFillingUp", True, disk(free=lambda at: 40e9 - 4e6 * at)),
     # It takes longer than four hours; more than half is free; a file was written just now.
-    AlertCase("SamyamaDiskFillsUp", False, disk(free=lambda at: 40e9 - 1e6 * at)),
-    AlertCase("SamyamaDiskFillsUp", False, disk(free=lambda at: 90e9 - 6e6 * at)),
-    AlertCase("SamyamaDiskFillsUp", False, disk(free=step_at(LATE, 20e9, 40e9))),
+    AlertCase("SamyamaDiskFillingUp", False, disk(free=lambda at: 40e9 - 1e6 * at)),
+    AlertCase("SamyamaDiskFillingUp", False, disk(free=lambda at: 90e9 - 6e6 * at)),
+    AlertCase("SamyamaDiskFillingUp", False, disk(free=step_at(LATE, 20e9, 40e9))),
     AlertCase("SamyamaSlowStatements", True, series("samyama_slow_statements_total", growing(0.1))),
     AlertCase(
         "SamyamaSlowStatements", False, series("samyama_slow_statements_total", growing(0.01))
@@ -307,10 +309,12 @@ CASES = [
         False,
         series("samyama_process_start_time_seconds", step_at(3900, 3900)),
     ),
-    AlertCase("SamyamaArchiveBehind", True, series("samyama_archive_lag_ms", growing(1_000))),
+    AlertCase("SamyamaArchiveLagging", True, series("samyama_archive_lag_ms", growing(1_000))),
     # A member that the archiver cannot reach reports stale progress.
     AlertCase(
-        "SamyamaArchiveBehind", False, series("samyama_archive_lag_ms", growing(1_000), always(900))
+        "SamyamaArchiveLagging",
+        False,
+        series("samyama_archive_lag_ms", growing(1_000), always(900)),
     ),
     AlertCase(
         "SamyamaArchiveMissing",
@@ -319,13 +323,13 @@ CASES = [
     ),
     AlertCase("SamyamaArchiveMissing", False, series("samyama_archive_lag_ms", always(0))),
     AlertCase(
-        "SamyamaVersionsDiffer",
+        "SamyamaVersionMismatch",
         True,
         series("samyama_build_info", always(1), version="1")
         + series("samyama_build_info", always(1), version="2"),
     ),
     AlertCase(
-        "SamyamaVersionsDiffer", False, series("samyama_build_info", *[always(1)] * 3, version="1")
+        "SamyamaVersionMismatch", False, series("samyama_build_info", *[always(1)] * 3, version="1")
     ),
 ]
 

@@ -55,17 +55,17 @@ def test_a_healthy_cluster_has_no_findings() -> None:
 
 def test_a_full_disk_is_reported() -> None:
     reason = "data/log/: no space for the log"
-    assert messages(survey(node(1, shortage=reason), node(2), node(3))) == [
+    assert messages(survey(node(1, disk_full_reason=reason), node(2), node(3))) == [
         f"critical: node 1, a leader, rejects writes: {reason}"
     ]
-    assert messages(survey(node(1), node(2, shortage=reason), node(3))) == [
+    assert messages(survey(node(1), node(2, disk_full_reason=reason), node(3))) == [
         f"warning: node 2 is out of space: {reason}"
     ]
 
 
 def test_a_follower_that_is_cut_off_is_reported_although_nothing_is_written() -> None:
     def with_silence(ms: int) -> Survey:
-        members = [member(1), *(member(i, lag_entries=0, answered_ms_ago=ms * i) for i in (2, 3))]
+        members = [member(1), *(member(i, lag_entries=0, last_contact_ms=ms * i) for i in (2, 3))]
         return survey(node(1, members=members), node(2), node(3))
 
     assert messages(with_silence(50)) == []

@@ -72,7 +72,7 @@ def test_a_thousand_rejections_log_one_line() -> None:
         for _ in range(500):
             connection = socket.create_connection((host, int(port)))
             connections.enter_context(connection)
-        rejected = "samyama_bolt_connections_refused_total"
+        rejected = "samyama_bolt_connections_rejected_total"
         # 32 clients may try to log in beyond the limit, because one may be an administrator.
         wait_until("the rejections", lambda: node.metrics()[rejected] >= 490 - 32)
         assert 1 <= len(lines(node, "limits.connections_max is reached")) <= 3

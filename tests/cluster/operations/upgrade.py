@@ -81,8 +81,8 @@ def _steps(cluster: Cluster, files: Path) -> list[tuple[str, dict[str, dict[str,
         "key_file": str(files / "key.pem"),
         "clients": "optional",
     }
-    between_nodes = {**certificate, "authority_file": str(files / "authority.pem")}
-    introduction = {"cluster": {**secret["cluster"], "unproven_peers_allowed": True}}
+    between_nodes = {**certificate, "ca_file": str(files / "ca.pem")}
+    introduction = {"cluster": {**secret["cluster"], "allow_unauthenticated_peers": True}}
     return [
         ("the new version, with the old settings", {"cluster": {"secret_file": ""}}),
         ("a secret, and peers without it allowed", introduction),

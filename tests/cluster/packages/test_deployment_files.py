@@ -241,7 +241,7 @@ antiAffinity: preferred
     assert all(rule["from"] for rule in rules), "an empty list would allow all clients"
     assert objects(render()) == objects(RENDERED.read_text("utf-8"))
     for wrong, message in {
-        "firstMembers=2": "firstMembers",
+        "initialMembers=2": "initialMembers",
         "replicas=2": "replicas",
         "antiAffinity=never": "antiAffinity",
         "newIds.1=7": "clusterId",

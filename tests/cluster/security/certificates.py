@@ -15,7 +15,7 @@ class CertificateFiles:
 
     def __init__(self, directory: Path) -> None:
         self._ca = trustme.CA()
-        self.ca = directory / "authority.pem"
+        self.ca = directory / "ca.pem"
         self.certificate, self.key = directory / "node.pem", directory / "node.key"
         self._ca.cert_pem.write_to_path(self.ca)
         self.renew(90)
@@ -24,7 +24,7 @@ class CertificateFiles:
         files = {
             "certificate_file": str(self.certificate),
             "key_file": str(self.key),
-            "authority_file": str(self.ca),
+            "ca_file": str(self.ca),
         }
         return {"tls": {**files, "clients": clients, "peers": peers}}
 

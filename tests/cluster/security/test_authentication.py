@@ -85,7 +85,7 @@ def test_only_the_right_password_lets_a_client_in(node: Node) -> None:
     assert rejection_code(node, None) == "Unauthorized"
     assert rejection_code(node, ("nobody", PASSWORD)) == "Unauthorized"
     events = [(event["event"], event["user"]) for event in audit(node)]
-    assert {("logged_on", "neo4j"), ("logon_failed", "nobody")} <= set(events)
+    assert {("logged_in", "neo4j"), ("login_failed", "nobody")} <= set(events)
 
 
 def test_login_throttling_leaks_nothing_and_locks_out_no_other_client(node: Node) -> None:
@@ -182,7 +182,7 @@ def test_passwords_are_never_written_to_disk(node: Node) -> None:
             node, "SHOW TRANSACTIONS YIELD username, currentQuery RETURN [username, currentQuery]"
         )
         assert ["neo4j", "ALTER USER dora SET PASSWORD '******'"] in row
-    changes = [event["what"] for event in audit(node) if event["event"] == "accounts_changed"]
+    changes = [event["detail"] for event in audit(node) if event["event"] == "accounts_changed"]
     assert "CREATE USER dora SET PASSWORD '******'" in changes
     wait_until("the slow query", lambda: "ALTER USER dora" in node.log_text())
     files = [path for path in node.directory.rglob("*") if path.is_file()]
@@ -261,7 +261,7 @@ def test_three_nodes_have_the_same_users(tmp_path: Path, monkeypatch: pytest.Mon
             transaction.run("MERGE (n:Seen) RETURN n").consume()
             assert "ada" in run_query(leader, "SHOW TRANSACTIONS YIELD username RETURN username")
         events = audit(cluster.leader(database="system"))
-        (created,) = [event for event in events if "CREATE USER ada" in event["what"]]
+        (created,) = [event for event in events if "CREATE USER ada" in event["detail"]]
         assert (created["event"], created["user"]) == ("accounts_changed", "neo4j")
         # Only a member may assert the identity of a client.
         with pytest.raises(BoltFailure, match="samyama-forwarded"):

@@ -134,7 +134,7 @@ def test_an_id_used_by_an_attacker_remains_available(
 @pytest.mark.parametrize("size", [1, 3])
 def test_one_packet_does_not_break_a_cluster_without_a_secret(size: int) -> None:
     """A vote with the highest term left no term for later elections: no node ever led again."""
-    open_to_all = {"secret_file": "", "unproven_peers_allowed": True}
+    open_to_all = {"secret_file": "", "allow_unauthenticated_peers": True}
     with Cluster(size, settings={"cluster": open_to_all}) as cluster:
         leader = cluster.leader()
         for node in cluster:

@@ -105,7 +105,7 @@ def test_an_open_result_is_charged_for_its_plan(node: Node) -> None:
 )
 def test_a_statement_is_charged_for_its_thread(node: Node, query: str) -> None:
     def rejections() -> float:
-        return node.metrics()['samyama_memory_refusals_total{wanted_by="statements"}']
+        return node.metrics()['samyama_memory_rejections_total{consumer="statements"}']
 
     before = rejections()
     with ExitStack() as stack:

@@ -132,7 +132,7 @@ def test_http_checks_again_when_the_body_has_arrived(cluster: Cluster, path: str
     ):
         connection.request("POST", path, headers=headers)
         wait_until(
-            "the first check", lambda: any(line["what"] == f"POST {path}" for line in audit(node))
+            "the first check", lambda: any(line["detail"] == f"POST {path}" for line in audit(node))
         )
         administrator.run("REVOKE ROLE admin FROM ada")
         connection.send(body)
@@ -222,7 +222,7 @@ def test_each_rejection_logs_one_line_with_the_authenticated_user(cluster: Clust
     lines = [
         (line["user"], line.get("impersonated"))
         for line in audit(node)[before:]
-        if line["event"] != "logged_on"
+        if line["event"] != "logged_in"
     ]
     assert lines == [(user, other) for user, other, _ in attempts] + [("kim", None), ("", None)]
 

@@ -24,7 +24,7 @@ def restart_each(cluster: Cluster, **settings: object) -> None:
 def test_a_secret_is_enabled_node_by_node_and_rotated_without_a_restart() -> None:
     with Cluster(3, settings={"cluster": {"secret_file": ""}}) as cluster:
         file = str(cluster.secret_file)
-        restart_each(cluster, secret_file=file, unproven_peers_allowed=True)
+        restart_each(cluster, secret_file=file, allow_unauthenticated_peers=True)
         restart_each(cluster, secret_file=file)
         node = cluster.nodes[0]
         target = Target(node.peer, node.id, node.status().cluster_id)

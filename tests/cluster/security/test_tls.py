@@ -185,7 +185,7 @@ def test_a_created_cluster_starts_unmodified(
     assert (two.returncode, "1, 3, 5 or 7" in two.stderr) == (4, True)
     assert not (tmp_path / "two").exists()
 
-    ca = str(directory / "authority.pem")
+    ca = str(directory / "ca.pem")
     monkeypatch.setenv("SSL_CERT_FILE", ca)
     nodes = [
         Node(

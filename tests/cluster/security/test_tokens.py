@@ -108,7 +108,7 @@ def test_roles_come_from_the_database_and_from_the_groups(node: Node, provider: 
     assert rejection_code(node, reader, "CREATE (:Written)") == "Forbidden"
     # Nothing gives this user a role.
     assert rejection_code(node, bearer(provider.token("eve", groups=["others"]))) == "Unauthorized"
-    assert (audit(node)[-1]["event"], audit(node)[-1]["user"]) == ("logon_failed", "eve")
+    assert (audit(node)[-1]["event"], audit(node)[-1]["user"]) == ("login_failed", "eve")
 
 
 def test_the_user_of_a_token_finds_its_privileges_by_name(node: Node, provider: Provider) -> None:
@@ -183,7 +183,7 @@ def test_invalid_tokens_are_rejected(node: Node, provider: Provider) -> None:
     }
     for reason, token in cases.items():
         assert rejection_code(node, bearer(token)) == "Unauthorized", reason
-        assert reason in audit(node)[-1]["what"], "the provider has signed it, so it is logged"
+        assert reason in audit(node)[-1]["detail"], "the provider has signed it, so it is logged"
     assert rejection_code(node, bearer(provider.token("mallory", -1, **admins))) == "TokenExpired"
     assert good.split(".")[2] not in (node.directory / "audit.jsonl").read_text("utf-8")
 
@@ -261,9 +261,9 @@ def test_keys_come_from_the_address_in_the_configuration(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     provider, ca = Provider(), trustme.CA()
-    ca.cert_pem.write_to_path(str(tmp_path / "authority.pem"))
+    ca.cert_pem.write_to_path(str(tmp_path / "ca.pem"))
     # Where the node's TLS looks for the machine's certificates.
-    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "authority.pem"))
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
     with web(tls_of(ca, "127.0.0.1")) as server:
         with with_tokens(1, tmp_path, keys_url=server.url("/keys")) as cluster:
             node = cluster.nodes[0]
@@ -313,7 +313,7 @@ def test_roles_of_a_token_hold_on_every_node(
         admin = bearer(provider.token("olga", groups=["db admins"]))
         run_query(follower, "CREATE USER ada SET PASSWORD 'on one node' CHANGE NOT REQUIRED", admin)
         events = audit(cluster.leader(database="system"))
-        (created,) = [event for event in events if "CREATE USER ada" in event["what"]]
+        (created,) = [event for event in events if "CREATE USER ada" in event["detail"]]
         assert (created["event"], created["user"]) == ("accounts_changed", "olga")
         with (
             neo4j.GraphDatabase.driver(follower.bolt_uri, auth=admin) as own,

@@ -105,7 +105,7 @@ def test_the_page_receives_the_bolt_address(node: Node) -> None:
     _, text = fetch(node, "/console/settings.json", Host="localhost:17474")
     settings = json.loads(text)
     assert settings["bolt"].startswith("localhost:")
-    assert (settings["logon"], settings["tls"], settings["node"]) == (False, "off", 1)
+    assert (settings["login"], settings["tls"], settings["node"]) == (False, "off", 1)
     response, _ = fetch(node, "/console/settings.json", Host="evil.example")
     assert response.status == 403, "a foreign host name that resolves to this node"
 

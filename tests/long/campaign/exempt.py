@@ -30,7 +30,7 @@ SETTINGS = {
     "cluster.id": _ADDRESSES,
     "cluster.dial": _ADDRESSES,
     "cluster.secret_file": "`samyama.testing.Cluster` gives all nodes one secret.",
-    "cluster.unproven_peers_allowed": "It only concerns nodes without the secret.",
+    "cluster.allow_unauthenticated_peers": "It only concerns nodes without the secret.",
     "tls.clients": "The plain client has no TLS. After the handshake nothing differs.",
     "storage.log": "RocksDB needs a separate engine build. `make long NAME=rocksdb` tests it.",
     "load.csv_web_*": "They need a web server. The rows then take the same path as those of a file.",

@@ -69,7 +69,7 @@ RANDOMIZED: dict[str, tuple[int, int] | list[Any] | None] = {
     "security.audit_file": ["audit.jsonl"],
     "security.audit_file_bytes_max": FULL_RANGE,
     "security.staleness_max_ms": FULL_RANGE,
-    "shares.processor_percent": FULL_RANGE,
+    "shares.cpu_percent": FULL_RANGE,
     # With less, the clients of the campaign would not fit into the smallest limits.
     "shares.user_percent": (50, 100),
     "shares.database_percent": (50, 100),
@@ -84,7 +84,7 @@ FILES = {
     "security.initial_password_file": "password",
     "tls.certificate_file": "node.pem",
     "tls.key_file": "node.key",
-    "tls.authority_file": "authority.pem",
+    "tls.ca_file": "ca.pem",
 }
 
 #: The last words of the error codes with which a node may reject any request if the setting was drawn.

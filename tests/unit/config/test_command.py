@@ -82,7 +82,7 @@ def test_a_port_in_use_is_named_with_its_setting(tmp_path: Path, listener: str) 
         address = f"127.0.0.1:{taken.getsockname()[1]}"
         data = str(tmp_path / "data")
         # A standalone node opens its peer port only if it is configured for peers.
-        others = {"SAMYAMA_CLUSTER__UNPROVEN_PEERS_ALLOWED": "true"}
+        others = {"SAMYAMA_CLUSTER__ALLOW_UNAUTHENTICATED_PEERS": "true"}
         done = samyama("server", "--data", data, *ports(), f"--{listener}", address, **others)
     assert done.returncode == Exit.REJECTED
     assert f"listen.{listener} = {address}: cannot listen: Address already in use" in done.stderr

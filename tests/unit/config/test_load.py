@@ -63,7 +63,7 @@ def test_environment_variables_are_parsed_by_setting_type() -> None:
             "set cluster.secret_file to a file with the same secret",
         ),
         (
-            "[listen]\npeer = '10.0.0.1:1'\n[cluster]\nsecret_file = 's'\nunproven_peers_allowed = true",
+            "[listen]\npeer = '10.0.0.1:1'\n[cluster]\nsecret_file = 's'\nallow_unauthenticated_peers = true",
             "lets everyone in who can reach this address",
         ),
         ("[log]\nlevel = 'loud'", "log.level: "),

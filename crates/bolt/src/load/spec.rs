@@ -24,7 +24,7 @@ pub struct Spec {
     pub password: Option<String>,
     /// The CA certificate file, read by the `Connect` implementation. None disables TLS.
     #[serde(default)]
-    pub authority_file: Option<String>,
+    pub ca_file: Option<String>,
     pub statement: String,
     #[serde(default)]
     pub parameters: BTreeMap<String, Generator>,

@@ -80,7 +80,7 @@ pub struct NodeConfig {
     /// The file of shared secrets that authenticate peers, if any.
     pub secret_file: Option<PathBuf>,
     /// Whether to accept unauthenticated peers even though this node has a secret.
-    pub unproven_peers_allowed: bool,
+    pub allow_unauthenticated_peers: bool,
     /// None if the connections between the nodes are not encrypted.
     pub tls: Option<PeerTls>,
     /// The data directory. None for an in-memory database, which must be a single node.

@@ -103,7 +103,7 @@ fn members<T: Runtime>(
                 matched,
                 lag_entries,
                 lag_ms,
-                answered_ms_ago: responded_ago.map(|ago| ago.as_millis() as u64),
+                last_contact_ms: responded_ago.map(|ago| ago.as_millis() as u64),
                 snapshot_bytes: inner.watched.sending.lock().get(id).copied(),
             }
         })

@@ -61,7 +61,7 @@ impl Credentials {
 fn explain(to: MemberId, error: io::Error) -> io::Error {
     if error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) {
         return rejected(format!(
-            "TLS negotiation with node {to} failed: {error}; compare tls.peers, tls.authority_file and the \
+            "TLS negotiation with node {to} failed: {error}; compare tls.peers, tls.ca_file and the \
              certificates of both"
         ));
     }

@@ -315,6 +315,6 @@ pub(super) fn encode_response(verdict: u8, incarnation: u64, text: &str) -> Vec<
 pub(super) fn no_proof(to: MemberId, why: &str) -> String {
     format!(
         "node {to} {why}: give it a copy of this node's cluster.secret_file. While rolling out a secret, \
-         cluster.unproven_peers_allowed = true lets the nodes connect without it"
+         cluster.allow_unauthenticated_peers = true lets the nodes connect without it"
     )
 }

@@ -51,7 +51,7 @@ impl SecretKeys {
 /// The secrets of this node, and whether it accepts unauthenticated peers.
 pub(crate) struct Secrets {
     file: Option<PathBuf>,
-    /// See [`NodeConfig::unproven_peers_allowed`].
+    /// See [`NodeConfig::allow_unauthenticated_peers`].
     allow_unauthenticated: bool,
     keys: Mutex<Arc<SecretKeys>>,
     /// Throttles warnings about unauthenticated peers.
@@ -72,7 +72,7 @@ impl Secrets {
         };
         Ok(Secrets {
             file: config.secret_file.clone(),
-            allow_unauthenticated: config.unproven_peers_allowed,
+            allow_unauthenticated: config.allow_unauthenticated_peers,
             keys: Mutex::new(Arc::new(keys)),
             unauthenticated: LogThrottle::default(),
             failures: LogThrottle::default(),
@@ -109,7 +109,7 @@ impl Secrets {
             tracing::warn!(
                 peer,
                 suppressed,
-                "a node was accepted without proof, because cluster.unproven_peers_allowed is true: set it to false as soon as \
+                "a node was accepted without proof, because cluster.allow_unauthenticated_peers is true: set it to false as soon as \
                  all members have the secret"
             );
         }

@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 
 use samyama_base::watch;
-use samyama_tls::{Certificates, Files, Issued, make_authority, make_certificate};
+use samyama_tls::{Certificates, Files, Issued, make_ca, make_certificate};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, copy_bidirectional};
 use tokio::net::TcpListener;
@@ -70,7 +70,7 @@ async fn call(caller: Option<PeerTls>, called: Option<PeerTls>) -> io::Result<(P
 
 #[tokio::test]
 async fn nodes_use_tls_if_both_can_and_never_leave_it_out_where_it_is_required() {
-    let ca = make_authority("the cluster", 1).unwrap();
+    let ca = make_ca("the cluster", 1).unwrap();
     let (off, optional, required) = (None, Some(tls(&ca, true)), Some(tls(&ca, false)));
     for (caller, called, is_encrypted) in [
         (&off, &off, Some(false)),
@@ -97,7 +97,7 @@ async fn nodes_use_tls_if_both_can_and_never_leave_it_out_where_it_is_required()
 
 #[tokio::test]
 async fn a_node_with_a_certificate_from_another_ca_is_rejected_from_both_sides() {
-    let (ours, other) = (make_authority("ours", 1).unwrap(), make_authority("other", 1).unwrap());
+    let (ours, other) = (make_ca("ours", 1).unwrap(), make_ca("other", 1).unwrap());
     for (caller, called) in [(&ours, &other), (&other, &ours)] {
         let told = call(Some(tls(caller, false)), Some(tls(called, false))).await.unwrap_err();
         assert_eq!(told.kind(), io::ErrorKind::PermissionDenied);
@@ -110,7 +110,7 @@ async fn a_node_with_a_certificate_from_another_ca_is_rejected_from_both_sides()
 
 #[tokio::test]
 async fn large_messages_arrive_in_both_directions_at_once() {
-    let ca = make_authority("the cluster", 1).unwrap();
+    let ca = make_ca("the cluster", 1).unwrap();
     let (near, far) = call(Some(tls(&ca, false)), Some(tls(&ca, false))).await.unwrap();
     let exchange = |stream: PeerStream| async move {
         let (mut read, mut write) = stream::split(stream.move_here().unwrap());
@@ -128,7 +128,7 @@ async fn large_messages_arrive_in_both_directions_at_once() {
 /// An attacker with a valid certificate, but without the secret, relays traffic between two nodes.
 #[tokio::test]
 async fn a_certificate_is_not_enough_to_sit_between_two_nodes() {
-    let ca = make_authority("the cluster", 1).unwrap();
+    let ca = make_ca("the cluster", 1).unwrap();
     let (near, far) =
         (TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let (address, target) = (near.local_addr().unwrap().to_string(), far.local_addr().unwrap().to_string());

@@ -153,7 +153,7 @@ fn next_step(
     }
     let first = member(wanted.leader?).filter(|candidate| candidate.voter)?;
     let is_able = first.lag_entries == Some(0)
-        && first.answered_ms_ago.is_some_and(|ago_ms| ago_ms <= RESPONDED_MS_MAX);
+        && first.last_contact_ms.is_some_and(|ago_ms| ago_ms <= RESPONDED_MS_MAX);
     (first.id != leader && is_able).then_some(RebalanceStep::HandOver(first.id))
 }
 
@@ -212,7 +212,7 @@ mod tests {
             matched: None,
             lag_entries: Some(0),
             lag_ms: None,
-            answered_ms_ago: Some(10),
+            last_contact_ms: Some(10),
             snapshot_bytes: None,
         };
         let without = |down, leader, members: &[(MemberId, bool)]| {

@@ -148,7 +148,7 @@ pub fn config(id: MemberId, members: &BTreeMap<MemberId, NodeAddress>, directory
         dial: BTreeMap::new(),
         secret_file: None,
         // A standalone node listens only if it expects peers.
-        unproven_peers_allowed: true,
+        allow_unauthenticated_peers: true,
         tls: None,
         directory: Some(directory),
         election_timeout_ms_min: 150,
@@ -199,7 +199,7 @@ impl Cluster {
         for id in 1..=size {
             let mut config = config(id, &members, cluster.path(id));
             config.secret_file = Some(secret.clone());
-            config.unproven_peers_allowed = false;
+            config.allow_unauthenticated_peers = false;
             adjust(&mut config);
             cluster.members.insert(id, start(&config).unwrap());
             cluster.configs.insert(id, config);

@@ -262,7 +262,7 @@ impl InMemoryLog {
             matched: Some(index),
             lag_entries: Some(0),
             lag_ms: Some(0),
-            answered_ms_ago: None,
+            last_contact_ms: None,
             snapshot_bytes: None,
         };
         RaftStatus {

@@ -115,7 +115,7 @@ impl RequestOrigin {
         let auth = self.credentials();
         if auth.credentials.is_none() {
             let reason = "this endpoint requires a user name and password, or a token";
-            audit(Event::LogonFailed, "", reason);
+            audit(Event::LoginFailed, "", reason);
             return Err(log_in(reason));
         }
         let client = LoginOrigin { address: self.peer, is_forwarded: false };
@@ -149,7 +149,7 @@ impl RequestOrigin {
     pub fn check_trust(&self, handlers: &Handlers) -> Result<(), &'static str> {
         let Some(reason) = self.not_trusted(handlers) else { return Ok(()) };
         let audit = &handlers.node_context.security.audit;
-        audit.record(Event::LogonFailed, Actor::new("", self.peer), &format!("HTTP: {reason}"));
+        audit.record(Event::LoginFailed, Actor::new("", self.peer), &format!("HTTP: {reason}"));
         Err(reason)
     }
 

@@ -118,7 +118,7 @@ fn settings(handlers: &Handlers, host: &str) -> String {
         "version": env!("CARGO_PKG_VERSION"),
         "node": handlers.node_context.settings.node,
         "bolt": bolt_address(handlers, host),
-        "logon": handlers.node_context.security.requires_login(),
+        "login": handlers.node_context.security.requires_login(),
         "tls": match handlers.encryption.for_clients() {
             TlsUse::Required => "required",
             TlsUse::Optional => "optional",

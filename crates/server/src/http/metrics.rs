@@ -152,7 +152,7 @@ fn raft(page: &mut MetricsPage<'_>, handlers: &Handlers) {
         .and_then(|data| data.open_directory("log").ok());
     page.value("log_disk_bytes", log.as_ref().and_then(os_usage::directory_bytes));
     page.value("log_sync_pending_ms", page.databases.first().map_or(0, |of| of.status.sync_pending_ms));
-    page.each("log_has_room", |of| u64::from(of.status.shortage.is_none()));
+    page.each("log_has_space", |of| u64::from(of.status.shortage.is_none()));
 }
 
 /// Writes a value for every database in the catalog, because a quarantined one is not open and has no other
@@ -186,7 +186,7 @@ fn writer(page: &mut MetricsPage<'_>) {
     page.each("writer_conflicts_total", |of| read(&of.database.writer.metrics.conflicts));
     page.each("writer_deadlocks_total", |of| read(&of.database.writer.metrics.deadlocks));
     page.each("writer_pool_runs_total", |of| read(&of.database.writer.metrics.pool_runs));
-    page.each("writer_refused_entries_total", |of| read(&of.database.writer.metrics.rejected_entries));
+    page.each("writer_rejected_entries_total", |of| read(&of.database.writer.metrics.rejected_entries));
     page.each("writer_unknown_outcomes_total", |of| read(&of.database.writer.metrics.unknown_outcomes));
     page.each("writer_entries_in_flight", |of| read(&of.database.commits.entries_in_flight));
     page.each("writer_bytes_in_flight", |of| read(&of.database.commits.bytes_in_flight));
@@ -195,10 +195,10 @@ fn writer(page: &mut MetricsPage<'_>) {
     page.each_labelled("archive_lag_ms", |of| {
         of.database.archived.lag(&of.database.replica).map(|(_, ms)| (None, ms))
     });
-    page.each_labelled("keys_kept", |of| {
+    page.each_labelled("keys_retained", |of| {
         let (members, clients) = of.database.replica.keys.lock().counts();
         [("members", members), ("clients", clients)]
-            .map(|(kind, count)| (Some(("of", kind.to_owned())), count as u64))
+            .map(|(kind, count)| (Some(("source", kind.to_owned())), count as u64))
     });
 }
 
@@ -260,7 +260,7 @@ fn clients(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     page.labelled("transactions_total", "outcome", outcomes);
     page.value("bolt_connections_open", read(&handlers.node_context.connections.open));
     page.value("bolt_connections_accepted_total", read(&handlers.node_context.connections.accepted));
-    page.value("bolt_connections_refused_total", read(&handlers.node_context.connections.rejected));
+    page.value("bolt_connections_rejected_total", read(&handlers.node_context.connections.rejected));
     page.value("bolt_connections_forwarded_total", read(&handlers.node_context.connections.forwarded_in));
 }
 
@@ -294,10 +294,10 @@ fn process(page: &mut MetricsPage<'_>, lifecycle: &Lifecycle, memory: &MemoryMan
     let of = memory.stats();
     page.value("memory_limit_bytes", of.bytes_max);
     page.value("memory_used_bytes", of.used_bytes);
-    page.value("memory_taken_bytes", of.taken_bytes);
+    page.value("memory_reserved_bytes", of.taken_bytes);
 
     let kinds = [("statements", of.rejected), ("graph", of.growth_rejected)];
-    page.labelled("memory_refusals_total", "wanted_by", kinds);
+    page.labelled("memory_rejections_total", "consumer", kinds);
     page.value("panics_total", panics::count());
 
     page.labelled("build_info", "version", [(env!("CARGO_PKG_VERSION"), 1)]);

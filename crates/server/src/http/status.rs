@@ -25,7 +25,7 @@ pub fn page(handlers: &Handlers) -> String {
         "id": status.id,
         "cluster_id": status.cluster_id,
         // Why this node is rejecting writes. It still serves reads.
-        "shortage": status.shortage,
+        "disk_full_reason": status.shortage,
         "memory_is_full": handlers.node_context.memory.is_full(),
         "sync_pending_ms": status.sync_pending_ms,
         "fatal": lifecycle.failure().map(|reason| reason.to_string()).or_else(|| status.fatal.clone()),
@@ -85,7 +85,7 @@ fn members(status: &RaftStatus) -> Vec<Value> {
             "matched": member.matched,
             "lag_entries": member.lag_entries,
             "lag_ms": member.lag_ms,
-            "answered_ms_ago": member.answered_ms_ago,
+            "last_contact_ms": member.last_contact_ms,
             "snapshot_bytes": member.snapshot_bytes,
         })
     };

@@ -10,10 +10,10 @@ use samyama_session::node::procedures::{ProcedureRegistry, Sessionless};
 pub const SETTINGS: &str = r#"{
     "node": {"id": 1, "data_directory": "", "poll_us": 500},
     "listen": {"bolt": "127.0.0.1:0", "peer": "127.0.0.1:0", "http": "127.0.0.1:0", "insecure": false},
-    "tls": {"certificate_file": "", "key_file": "", "clients": "required", "peers": "off", "authority_file": ""},
+    "tls": {"certificate_file": "", "key_file": "", "clients": "required", "peers": "off", "ca_file": ""},
     "advertise": {"bolt": "", "peer": "", "http": ""},
     "cluster": {"members": [], "join": [], "id": "", "dial": {}, "secret_file": "",
-                "unproven_peers_allowed": false},
+                "allow_unauthenticated_peers": false},
     "raft": {"election_timeout_ms_min": 150, "election_timeout_ms_max": 300, "heartbeat_interval_ms": 50,
              "snapshot_log_bytes": 67108864, "snapshot_log_entries": 1000000, "snapshot_log_percent": 25},
     "history": {"bytes_max": 1048576, "retention_ms": 3600000},
@@ -28,7 +28,7 @@ pub const SETTINGS: &str = r#"{
     "slow_query_ms": 0, "slow_query_parameters": false},
     "security": {"authentication": "auto", "initial_password_file": "", "audit_file": "", "audit_file_bytes_max": 1048576,
                  "staleness_max_ms": 30000, "web_origins": []},
-    "shares": {"user_percent": 75, "database_percent": 90, "processor_percent": 50, "percent_by_user": {}, "percent_by_database": {},
+    "shares": {"user_percent": 75, "database_percent": 90, "cpu_percent": 50, "percent_by_user": {}, "percent_by_database": {},
                "bytes_by_database": {}},
     "oidc": {"issuer": "", "audience": "", "keys_file": "", "keys_url": "", "user_claim": "sub", "groups_claim": "", "group_roles": {}}
 }"#;

@@ -48,7 +48,7 @@ pub const PROCEDURES: &[SessionNative] = &[
     },
     SessionNative {
         signature: "samyama.replication() :: (database :: STRING, serverId :: INTEGER, voter :: BOOLEAN, \
-            lagEntries :: INTEGER, lagMillis :: INTEGER, answeredMillis :: INTEGER)",
+            lagEntries :: INTEGER, lagMillis :: INTEGER, lastContactMillis :: INTEGER)",
         description: "Replication lag and time since last contact for each member of the databases that this node \
              leads.",
         privileges: &[Action::ShowServer],
@@ -204,7 +204,7 @@ fn replication(database: &Arc<Database>) -> Vec<Row> {
             ("voter", member.voter.into()),
             ("lagEntries", number(member.lag_entries)),
             ("lagMillis", number(member.lag_ms)),
-            ("answeredMillis", number(member.answered_ms_ago)),
+            ("lastContactMillis", number(member.last_contact_ms)),
         ]
     });
     members.collect()

@@ -35,9 +35,9 @@ const SOURCES_MAX: usize = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Event {
-    LoggedOn,
+    LoggedIn,
     /// A client failed to authenticate.
-    LogonFailed,
+    LoginFailed,
     /// An authenticated request was denied.
     Forbidden,
     /// Users, roles or privileges were changed.
@@ -88,7 +88,7 @@ struct Line<'a> {
     event: Event,
     #[serde(flatten)]
     actor: Actor<'a>,
-    what: &'a str,
+    detail: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     change: Option<&'a serde_json::Value>,
 }
@@ -131,10 +131,10 @@ impl Audit {
         })
     }
 
-    /// Records an event, with details in `what`.
-    pub fn record(&self, event: Event, actor: Actor<'_>, what: &str) {
+    /// Records an event, with details in `detail`.
+    pub fn record(&self, event: Event, actor: Actor<'_>, detail: &str) {
         if event == Event::Administration || self.count(event, actor) {
-            self.write(event, actor, what, None);
+            self.write(event, actor, detail, None);
         }
     }
 
@@ -146,8 +146,8 @@ impl Audit {
     fn count(&self, event: Event, actor: Actor<'_>) -> bool {
         let (mut counts, address) = (self.counts.lock(), EventSource::Address(network_of(actor.client)));
         let source = match event {
-            Event::LogonFailed if counts.len() < SOURCES_MAX || counts.contains_key(&address) => address,
-            Event::LogonFailed => EventSource::Address(None),
+            Event::LoginFailed if counts.len() < SOURCES_MAX || counts.contains_key(&address) => address,
+            Event::LoginFailed => EventSource::Address(None),
             _ => EventSource::User(event, actor.user.into()),
         };
         source.lines_max() >= *counts.entry(source).and_modify(|count| *count += 1).or_insert(1)
@@ -166,7 +166,7 @@ impl Audit {
         for (source, count) in counts.iter().filter(|(source, count)| **count > source.lines_max()) {
             let (event, actor) = match source {
                 EventSource::Address(ip) => {
-                    (Event::LogonFailed, Actor::new("", ip.map(|ip| SocketAddr::new(ip, 0))))
+                    (Event::LoginFailed, Actor::new("", ip.map(|ip| SocketAddr::new(ip, 0))))
                 }
                 EventSource::User(event, user) => (*event, Actor::new(user, None)),
             };
@@ -185,14 +185,14 @@ impl Audit {
         self.file.as_ref().map(|file| &*file.queue)
     }
 
-    fn write(&self, event: Event, actor: Actor<'_>, what: &str, change: Option<&AuditedChange>) {
-        let (time_ms, what) = ((now_ns() / 1_000_000) as i64, truncated(what, TEXT_BYTES_MAX));
+    fn write(&self, event: Event, actor: Actor<'_>, detail: &str, change: Option<&AuditedChange>) {
+        let (time_ms, detail) = ((now_ns() / 1_000_000) as i64, truncated(detail, TEXT_BYTES_MAX));
         let line = Line {
             time_ms,
             node: self.node,
             event,
             actor,
-            what,
+            detail,
             change: change.map(|change| &change.fields),
         };
         let Some(file) = &self.file else { return self.to_log(&line) };
@@ -204,19 +204,19 @@ impl Audit {
 
     /// Writes an event to the server log, where a line per connection would drown out other messages.
     fn to_log(&self, line: &Line<'_>) {
-        let Line { event, actor: Actor { user, impersonated, client }, what, change, .. } = *line;
+        let Line { event, actor: Actor { user, impersonated, client }, detail, change, .. } = *line;
         let change = change.map(ToString::to_string);
         let client = client.map(|client| client.to_string());
         let suppressed = match event {
-            Event::LogonFailed | Event::Forbidden => self.rejections.due(),
-            Event::LoggedOn => None,
+            Event::LoginFailed | Event::Forbidden => self.rejections.due(),
+            Event::LoggedIn => None,
             Event::AccountsChanged | Event::Administration => Some(0),
         };
         match suppressed {
             Some(suppressed) => {
-                tracing::info!(target: "audit", ?event, user, impersonated, client, what, change, suppressed, "audit")
+                tracing::info!(target: "audit", ?event, user, impersonated, client, detail, change, suppressed, "audit")
             }
-            None => tracing::debug!(target: "audit", ?event, user, impersonated, client, what, "audit"),
+            None => tracing::debug!(target: "audit", ?event, user, impersonated, client, detail, "audit"),
         }
     }
 }
@@ -239,7 +239,7 @@ mod tests {
         for round in 1..=2 {
             let audit = Audit::open(path.to_str().expect("valid UTF-8"), 1 << 20, 7).expect("it opens");
             audit.record(
-                Event::LogonFailed,
+                Event::LoginFailed,
                 Actor::new("a\"da\n", "10.0.0.1:5".parse().ok()),
                 "wrong name or password",
             );
@@ -248,7 +248,7 @@ mod tests {
             assert_eq!(text.lines().count(), round, "reopen the log");
             let line: serde_json::Value =
                 serde_json::from_str(text.lines().last().unwrap_or_default()).expect("valid JSON");
-            assert_eq!(line["event"], "logon_failed");
+            assert_eq!(line["event"], "login_failed");
             assert_eq!((&line["user"], &line["client"]), (&"a\"da\n".into(), &"10.0.0.1:5".into()));
             assert!(line["time_ms"].as_i64() > Some(1_700_000_000_000));
         }
@@ -268,10 +268,10 @@ mod tests {
         let path = directory.path().join("audit");
         let audit = Audit::open(path.to_str().expect("valid UTF-8"), 1_000, 7).expect("it opens");
         for address in std::iter::repeat_n("10.0.0.1:5", 150).chain(["10.0.0.2:5"]) {
-            audit.record(Event::LogonFailed, Actor::new(&"é".repeat(9_000), address.parse().ok()), "wrong");
+            audit.record(Event::LoginFailed, Actor::new(&"é".repeat(9_000), address.parse().ok()), "wrong");
         }
         audit.end_interval();
-        audit.record(Event::LogonFailed, Actor::new("ada", "10.0.0.1:5".parse().ok()), "wrong");
+        audit.record(Event::LoginFailed, Actor::new("ada", "10.0.0.1:5".parse().ok()), "wrong");
         wait_until_written(&audit);
         let [new, old] =
             ["", "1"].map(|end| std::fs::read_to_string(path.with_extension(end)).expect("the file exists"));

@@ -117,7 +117,7 @@ impl Security {
         if stored_hash(&catalog, &name) != Some(stored) {
             return Err(self.rejected(&name, client, failures::wrong_credentials()));
         }
-        self.audit.record(Event::LoggedOn, Actor::new(&name, client.address), "");
+        self.audit.record(Event::LoggedIn, Actor::new(&name, client.address), "");
         Ok(Principal::User(Arc::new(Login::new(&catalog, name, None))))
     }
 
@@ -131,7 +131,7 @@ impl Security {
         let VerifiedToken { user, until_ns } = checked.map_err(|rejected| {
             let Rejected { failure, reason } = rejected;
             self.throttle.record(client.address);
-            self.audit.record(Event::LogonFailed, Actor::new("", client.address), &reason);
+            self.audit.record(Event::LoginFailed, Actor::new("", client.address), &reason);
             failure
         })?;
         let may_log_in = || self.lease.catalog.load().roles_of(&user.name, Some(&user)).is_some();
@@ -139,10 +139,10 @@ impl Security {
         let is_allowed = may_log_in() || (self.lease.catch_up(CATCH_UP_TIMEOUT).await && may_log_in());
         if !is_allowed {
             let reason = "the user is suspended, or has no role in the database or through oidc.group_roles";
-            self.audit.record(Event::LogonFailed, Actor::new(&user.name, client.address), reason);
+            self.audit.record(Event::LoginFailed, Actor::new(&user.name, client.address), reason);
             return Err(failures::wrong_token());
         }
-        self.audit.record(Event::LoggedOn, Actor::new(&user.name, client.address), "with a token");
+        self.audit.record(Event::LoggedIn, Actor::new(&user.name, client.address), "with a token");
         let name = Arc::clone(&user.name);
         let token = TokenClaims { user, until_ns };
         Ok(Principal::User(Arc::new(Login::new(&self.lease.catalog.load(), name, Some(token)))))
@@ -150,7 +150,7 @@ impl Security {
 
     /// Audits a failed login and returns its failure.
     pub fn rejected(&self, name: &str, client: LoginOrigin, failure: Failure) -> Failure {
-        self.audit.record(Event::LogonFailed, Actor::new(name, client.address), &failure.message);
+        self.audit.record(Event::LoginFailed, Actor::new(name, client.address), &failure.message);
         failure
     }
 

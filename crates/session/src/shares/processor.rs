@@ -114,9 +114,8 @@ pub struct TenantScheduler {
 impl TenantScheduler {
     pub fn new(shares: &Arc<Shares>, tenant: &Arc<Tenant>) -> Arc<Self> {
         let (user, settings) = (tenant.user.as_ref().map(|user| &user.name), &shares.settings);
-        let percent = user
-            .and_then(|user| settings.percent_by_user.get(&**user))
-            .unwrap_or(&settings.processor_percent);
+        let percent =
+            user.and_then(|user| settings.percent_by_user.get(&**user)).unwrap_or(&settings.cpu_percent);
         Arc::new(Self {
             shares: Arc::clone(shares),
             tenant: Arc::clone(tenant),

@@ -1,8 +1,8 @@
-{{- if not (has (int .Values.firstMembers) (list 1 3 5 7)) }}
-{{- fail "firstMembers has to be 1, 3, 5 or 7, so that a majority is clear" }}
+{{- if not (has (int .Values.initialMembers) (list 1 3 5 7)) }}
+{{- fail "initialMembers has to be 1, 3, 5 or 7, so that a majority is clear" }}
 {{- end }}
-{{- if lt (int .Values.replicas) (int .Values.firstMembers) }}
-{{- fail "replicas is below firstMembers: the cluster would lack members from its first start on" }}
+{{- if lt (int .Values.replicas) (int .Values.initialMembers) }}
+{{- fail "replicas is below initialMembers: the cluster would lack members from its first start on" }}
 {{- end }}
 {{- if and (ne .Values.tlsPeers "off") (not .Values.tlsSecret) }}
 {{- fail "tlsPeers needs a certificate: set tlsSecret" }}
@@ -47,7 +47,7 @@ data:
     key_file = "/etc/samyama/tls/tls.key"
     clients = {{ $.Values.tlsClients | quote }}
     {{- if ne $.Values.tlsPeers "off" }}
-    authority_file = "/etc/samyama/tls/ca.crt"
+    ca_file = "/etc/samyama/tls/ca.crt"
     peers = "{{ $.Values.tlsPeers }}"
     {{- end }}
     {{- end }}
@@ -59,17 +59,17 @@ data:
 
     [cluster]
     secret_file = "/etc/samyama/secret/secret"
-    {{- if or $newId (gt $pod (int $.Values.firstMembers)) }}
+    {{- if or $newId (gt $pod (int $.Values.initialMembers)) }}
     id = {{ required "clusterId is needed by pods that join the cluster later" $.Values.clusterId | quote }}
     join = [
-      {{- range $member := untilStep 1 (int (add1 $.Values.firstMembers)) 1 }}
+      {{- range $member := untilStep 1 (int (add1 $.Values.initialMembers)) 1 }}
       {{- if ne $member $pod }}
       "{{ include "samyama.host" (dict "root" $ "pod" $member) }}:7474",
       {{- end }}
       {{- end }}
     ]
     {{- else }}
-    {{- range $member := untilStep 1 (int (add1 $.Values.firstMembers)) 1 }}
+    {{- range $member := untilStep 1 (int (add1 $.Values.initialMembers)) 1 }}
     {{- $host := include "samyama.host" (dict "root" $ "pod" $member) }}
 
     [[cluster.members]]

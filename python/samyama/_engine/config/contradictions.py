@@ -41,9 +41,9 @@ def contradictions(settings: Settings) -> Iterator[str]:
     if bool(settings.tls.certificate_file) != bool(settings.tls.key_file):
         yield "tls.certificate_file and tls.key_file must be set together"
     tls = settings.tls
-    if tls.peers != "off" and not (tls.certificate_file and tls.authority_file):
+    if tls.peers != "off" and not (tls.certificate_file and tls.ca_file):
         yield (
-            f"tls.peers = {tls.peers}: this needs tls.certificate_file, tls.key_file and tls.authority_file"
+            f"tls.peers = {tls.peers}: this needs tls.certificate_file, tls.key_file and tls.ca_file"
         )
     yield from _peers(settings)
     yield from _exposed(settings)
@@ -99,9 +99,9 @@ def _peers(settings: Settings) -> Iterator[str]:
             " set cluster.secret_file to a file with the same secret on all nodes"
             " (`head -c 32 /dev/urandom | base64`), or listen.insecure = true to allow this"
         )
-    elif cluster.unproven_peers_allowed:
+    elif cluster.allow_unauthenticated_peers:
         yield (
-            f"listen.peer = {address}: cluster.unproven_peers_allowed = true lets everyone in who can reach this"
+            f"listen.peer = {address}: cluster.allow_unauthenticated_peers = true lets everyone in who can reach this"
             " address; set listen.insecure = true, too, for as long as that is needed"
         )
 

@@ -111,7 +111,7 @@ class Tls(_Section, frozen=True):
             description="Mutual TLS between nodes. Use `optional` only during a rollout.",
         ),
     ] = "off"
-    authority_file: Annotated[
+    ca_file: Annotated[
         str,
         Meta(
             description="PEM file of the CAs that sign node certificates. Required by tls.peers. Reloaded on change."
@@ -177,7 +177,7 @@ class Cluster(_Section, frozen=True):
             " secret per line: the first is used, and all are accepted. Reloaded on change."
         ),
     ] = ""
-    unproven_peers_allowed: Annotated[
+    allow_unauthenticated_peers: Annotated[
         bool,
         Meta(description="Accept peers without the secret. Use only while rolling out a secret."),
     ] = False
@@ -407,15 +407,13 @@ class Shares(_Section, frozen=True):
             " above user_percent, so that one user cannot take all of it."
         ),
     ] = 90
-    processor_percent: Annotated[
+    cpu_percent: Annotated[
         _Percent,
         Meta(description="A user's maximum share of the CPU cores while other users are active."),
     ] = 25
     percent_by_user: Annotated[
         dict[str, _Percent],
-        Meta(
-            description="Per-user overrides of user_percent and processor_percent: `{ reports = 10 }`."
-        ),
+        Meta(description="Per-user overrides of user_percent and cpu_percent: `{ reports = 10 }`."),
     ] = {}
     percent_by_database: Annotated[
         dict[_DatabaseName, _Percent],

@@ -192,7 +192,7 @@ ALERTS = (
         ("Restore the network; bring nodes back.",),
     ),
     Alert(
-        "SamyamaDiskHangs",
+        "SamyamaDiskStalled",
         "critical",
         5,
         "samyama_log_sync_pending_ms > 5000",
@@ -279,10 +279,10 @@ ALERTS = (
         ),
     ),
     Alert(
-        "SamyamaConnectionsRefused",
+        "SamyamaConnectionsRejected",
         "warning",
         0,
-        "increase(samyama_bolt_connections_refused_total[10m]) > 0",
+        "increase(samyama_bolt_connections_rejected_total[10m]) > 0",
         "{{ $labels.instance }} rejected {{ $value }} connections.",
         "`limits.connections_max` is reached.",
         ("`samyama_bolt_connections_open`; `CALL dbms.listConnections()` shows their owners.",),
@@ -314,7 +314,7 @@ ALERTS = (
         ("Use parameters, or raise `limits.plan_cache_bytes_max`.",),
     ),
     Alert(
-        "SamyamaLogGrows",
+        "SamyamaLogGrowing",
         "warning",
         600,
         "samyama_log_bytes > 1073741824 + samyama_raft_snapshot_bytes",
@@ -349,7 +349,7 @@ ALERTS = (
         "SamyamaLogFull",
         "critical",
         5,
-        "min by (job, instance) (samyama_log_has_room) == 0",
+        "min by (job, instance) (samyama_log_has_space) == 0",
         "The disk of {{ $labels.instance }} is full: it rejects writes.",
         "The next log segment cannot be allocated. Reads continue, and acknowledged writes are safe. A "
         "leader transfers leadership to a node with free space.",
@@ -364,7 +364,7 @@ ALERTS = (
         ),
     ),
     Alert(
-        "SamyamaCopyQuarantined",
+        "SamyamaReplicaQuarantined",
         "critical",
         5,
         "samyama_database_is_quarantined == 1",
@@ -380,7 +380,7 @@ ALERTS = (
         ),
     ),
     Alert(
-        "SamyamaCertificateExpires",
+        "SamyamaCertificateExpiring",
         "warning",
         60,
         "samyama_certificate_expires_seconds < 2592000",
@@ -398,7 +398,7 @@ ALERTS = (
         ),
     ),
     Alert(
-        "SamyamaDiskFillsUp",
+        "SamyamaDiskFillingUp",
         "warning",
         900,
         "samyama_disk_free_bytes < 0.5 * samyama_disk_total_bytes"
@@ -425,7 +425,7 @@ ALERTS = (
         "The graph keeps growing, or many large queries run at the same time. From 90 % on, writes that make the graph grow"
         " are rejected.",
         (
-            "`samyama_memory_taken_bytes`: the part of running queries. The rest is the graph, the log and caches.",
+            "`samyama_memory_reserved_bytes`: the part of running queries. The rest is the graph, the log and caches.",
             "`samyama_graph_nodes` and `samyama_graph_relationships`: how fast do they grow?",
         ),
         (
@@ -443,7 +443,7 @@ ALERTS = (
         "`Neo.TransientError.General.OutOfMemoryError`. Reads and deletes continue. A follower applies "
         "everything, so one with less memory than the leader may be killed.",
         (
-            "`samyama_memory_refusals_total`: what is rejected?",
+            "`samyama_memory_rejections_total`: what is rejected?",
             "`samyama_memory_limit_bytes` of all nodes: it should be the same everywhere.",
         ),
         (
@@ -505,7 +505,7 @@ ALERTS = (
         ("Follow the instructions in the last log line.",),
     ),
     Alert(
-        "SamyamaArchiveBehind",
+        "SamyamaArchiveLagging",
         "warning",
         60,
         "min by (job, database) (samyama_archive_lag_ms) > 60000",
@@ -532,7 +532,7 @@ ALERTS = (
         ("Restart the [archiver](../../howto/point_in_time_recovery.md).",),
     ),
     Alert(
-        "SamyamaVersionsDiffer",
+        "SamyamaVersionMismatch",
         "info",
         3600,
         "count by (job) (count by (job, version) (samyama_build_info)) > 1",

@@ -128,7 +128,7 @@ PANELS = (
         "none",
         (
             Query(
-                f"increase(samyama_writer_refused_entries_total{_OF}[$__rate_interval])",
+                f"increase(samyama_writer_rejected_entries_total{_OF}[$__rate_interval])",
                 f"{_NODE} rejected",
             ),
             Query(

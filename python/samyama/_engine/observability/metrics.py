@@ -11,7 +11,7 @@ PREFIX = "samyama_"
 _PER_DATABASE = (
     *("raft_", "database_", "writer_", "commit_", "keys_", "graph_", "plan_"),
     *("history_", "archive_"),
-    *("log_fsyncs_", "log_bytes", "log_has_room"),
+    *("log_fsyncs_", "log_bytes", "log_has_space"),
 )
 
 
@@ -123,7 +123,7 @@ METRICS = (
         "milliseconds",
         "How long the log has been waiting for its oldest unfinished sync, in ms; 0 if there is none.",
     ),
-    _gauge("Log", "log_has_room", "0 or 1", "0 while the disk is full and writes are rejected."),
+    _gauge("Log", "log_has_space", "0 or 1", "0 while the disk is full and writes are rejected."),
     _counter(
         "Writes",
         "writer_statements_total",
@@ -172,7 +172,7 @@ METRICS = (
     ),
     _counter(
         "Writes",
-        "writer_refused_entries_total",
+        "writer_rejected_entries_total",
         "entries",
         "Proposed entries that were rejected.",
     ),
@@ -193,10 +193,10 @@ METRICS = (
     ),
     _gauge(
         "Writes",
-        "keys_kept",
+        "keys_retained",
         "keys",
         "Retained idempotency keys.",
-        of="`members` (that forward), `clients`",
+        source="`members` (that forward), `clients`",
     ),
     _gauge(
         "Writes",
@@ -319,7 +319,7 @@ METRICS = (
     ),
     _counter(
         "Clients",
-        "bolt_connections_refused_total",
+        "bolt_connections_rejected_total",
         "connections",
         "Bolt connections rejected at the limit.",
     ),
@@ -385,16 +385,16 @@ METRICS = (
     ),
     _gauge(
         "Process",
-        "memory_taken_bytes",
+        "memory_reserved_bytes",
         "bytes",
         "Memory held by statements, unread results and incoming messages.",
     ),
     _counter(
         "Process",
-        "memory_refusals_total",
-        "refusals",
+        "memory_rejections_total",
+        "rejections",
         "Rejected memory requests, by consumer.",
-        wanted_by="`statements` (with their results and messages), `graph` (writes that would make it grow)",
+        consumer="`statements` (with their results and messages), `graph` (writes that would make it grow)",
     ),
     _gauge(
         "Process",

@@ -2,10 +2,10 @@
 
 All files are readable only by their owner::
 
-    DIRECTORY/authority.pem   the CA certificate, for clients
-    DIRECTORY/authority.key   the CA key; keep it off the nodes
+    DIRECTORY/ca.pem   the CA certificate, for clients
+    DIRECTORY/ca.key   the CA key; keep it off the nodes
     DIRECTORY/secret          the members' shared secret
-    DIRECTORY/node-1/         samyama.toml, certificate.pem, key.pem, authority.pem, secret
+    DIRECTORY/node-1/         samyama.toml, certificate.pem, key.pem, ca.pem, secret
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from typing import Any
 import msgspec
 
 from samyama._base.directory import create_private, staged_directory
-from samyama._core import make_authority, make_certificate
+from samyama._core import make_ca, make_certificate
 from samyama._engine.config.contradictions import contradictions
 from samyama._engine.config.schema import Settings
 from samyama.errors import Rejected
@@ -31,7 +31,7 @@ CA_VALIDITY_DAYS = 3650
 SECRET_BYTES = 32
 PORTS = {"bolt": 7687, "peer": 7688, "http": 7474}
 
-CA_CERTIFICATE, CA_KEY, SECRET = "authority.pem", "authority.key", "secret"
+CA_CERTIFICATE, CA_KEY, SECRET = "ca.pem", "ca.key", "secret"
 CERTIFICATE, KEY, CONFIGURATION = "certificate.pem", "key.pem", "samyama.toml"
 
 
@@ -49,7 +49,7 @@ def create_cluster(directory: Path, hosts: Sequence[str], days: int) -> list[Pat
     if directory.exists():
         raise Rejected(f"{directory} already exists")
     configurations = [_configure(id, hosts) for id in range(1, len(hosts) + 1)]
-    ca = make_authority(f"Samyama cluster {directory.name}", CA_VALIDITY_DAYS)
+    ca = make_ca(f"Samyama cluster {directory.name}", CA_VALIDITY_DAYS)
     secret = base64.b64encode(secrets.token_bytes(SECRET_BYTES)).decode() + "\n"
     files = {CA_CERTIFICATE: ca[0], CA_KEY: ca[1], SECRET: secret}
     for id, (host, configuration) in enumerate(zip(hosts, configurations, strict=True), 1):
@@ -129,7 +129,7 @@ def _configure(id: int, hosts: Sequence[str]) -> str:
         "tls": {
             "certificate_file": CERTIFICATE,
             "key_file": KEY,
-            "authority_file": CA_CERTIFICATE,
+            "ca_file": CA_CERTIFICATE,
             "peers": "required",
         },
         "cluster": {"members": members, "secret_file": SECRET},

@@ -119,7 +119,7 @@ def is_lagging(member: Follower) -> bool:
 
 def is_unresponsive(member: Follower) -> bool:
     """Return whether a follower has stopped responding to its leader. An idle database would show no lag."""
-    return member.lag_entries is not None and (member.answered_ms_ago or 0) > LAG_MS_MAX
+    return member.lag_entries is not None and (member.last_contact_ms or 0) > LAG_MS_MAX
 
 
 class Obstacle(msgspec.Struct, frozen=True, kw_only=True):
@@ -133,7 +133,7 @@ class Obstacle(msgspec.Struct, frozen=True, kw_only=True):
 
 def obstacles_to_stop(survey: Survey, node: int) -> list[Obstacle]:
     """Return the running databases that would lose quorum if a node stopped now."""
-    unhealthy = {s.id for s in survey.statuses if s.draining or s.fatal or s.shortage}
+    unhealthy = {s.id for s in survey.statuses if s.draining or s.fatal or s.disk_full_reason}
     found = []
     for database in by_database(survey):
         voters = database.voters
@@ -163,7 +163,7 @@ def _working_voters(database: DatabaseSurvey) -> list[int]:
         replica = database.replicas.get(member.id)
         if replica is None or replica.leader != leader or member.id in database.quarantined:
             return False
-        silence_ms = replica.quorum_acked_ms_ago if member.id == leader else member.answered_ms_ago
+        silence_ms = replica.quorum_acked_ms_ago if member.id == leader else member.last_contact_ms
         return silence_ms is not None and silence_ms <= SILENCE_MS_MAX and not is_lagging(member)
 
     return [member.id for member in database.members if member.voter and works(member)]

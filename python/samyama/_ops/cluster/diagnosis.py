@@ -117,12 +117,12 @@ def _failures(survey: Survey) -> Iterator[Finding]:
             )
             continue
         leads = any(replica.role == "leader" for replica in (status.system, *status.databases))
-        if status.shortage is not None:
+        if status.disk_full_reason is not None:
             yield Finding(
                 severity="critical" if leads else "warning",
                 text=f"node {status.id}"
                 + (", a leader, rejects writes: " if leads else " is out of space: ")
-                + status.shortage,
+                + status.disk_full_reason,
                 advice="free space on its disk or enlarge the volume; it recovers automatically",
             )
         if status.memory_is_full:
