@@ -74,7 +74,7 @@ pub fn watch() {
                 return before(info);
             }
             let number = COUNT.fetch_add(1, Ordering::Relaxed) as u32 + 1;
-            note(PanicId { process, number }, info, node.filter(|_| !is_contained));
+            report_panic(PanicId { process, number }, info, node.filter(|_| !is_contained));
         }));
     });
 }
@@ -89,7 +89,7 @@ pub fn last() -> PanicId {
     LAST.try_with(Cell::get).unwrap_or_default()
 }
 
-fn note(id: PanicId, info: &PanicHookInfo<'_>, ends: Option<EndNode>) {
+fn report_panic(id: PanicId, info: &PanicHookInfo<'_>, ends: Option<EndNode>) {
     // This fails only during thread exit, when the value is no longer needed.
     let _ = LAST.try_with(|last| last.set(id));
     let thread = std::thread::current().name().unwrap_or("<unnamed>").to_owned();

@@ -383,9 +383,9 @@ fn changes_that_would_lose_quorum_are_rejected() {
     assert!(why.contains(&format!("node {} does not respond: bring it back first", others[0])), "{why}");
     assert_eq!(members(&cluster, leader), (vec![1, 2, 3], vec![]));
     // A node of another cluster cannot be added.
-    let stranger = Cluster::new(1, |_| {});
-    stranger.write("theirs");
-    let at = NodeAddress { peer: stranger.configs[&1].listen.clone(), ..NodeAddress::default() };
+    let foreign = Cluster::new(1, |_| {});
+    foreign.write("theirs");
+    let at = NodeAddress { peer: foreign.configs[&1].listen.clone(), ..NodeAddress::default() };
     let why = change(&cluster, &Change::Add { id: 4, address: at }).unwrap_err();
     assert!(why.contains("another cluster"), "{why}");
     assert_eq!(members(&cluster, leader), (vec![1, 2, 3], vec![]));

@@ -175,7 +175,7 @@ impl Workload {
         self.history.record_write(serial, ClientOutcome::Unknown);
         let visit = self.cluster.visit(node, 0.0, move |running| write_here(running, statement));
         let record_index =
-            visit.await.map_err(from_no_response).and_then(|attempt| attempt.map_err(given_up));
+            visit.await.map_err(from_no_response).and_then(|attempt| attempt.map_err(submit_error));
         self.history.record_write(serial, outcome_of(&record_index));
         let Ok(Done { index, .. }) = record_index else { return false };
         self.history.record_index(asked, "a write", index);
@@ -441,7 +441,7 @@ impl Workload {
                 let visit = work(running);
                 match self.cluster.visit(node, sender, move |_| visit).await {
                     Ok(Err(AttemptError::NotDone)) | Err(NoResponse::Refused) => {}
-                    Ok(attempt) => return attempt.map_err(given_up),
+                    Ok(attempt) => return attempt.map_err(submit_error),
                     Err(NoResponse::Broken) => return Err(SubmitError::Unknown),
                 }
                 sleep(self.cluster.world.delay(Duration::from_millis(10))).await;
@@ -519,7 +519,7 @@ fn outcome_of(record_index: &ClientReply) -> ClientOutcome {
 }
 
 /// Returns the client's view of the outcome after a single attempt.
-fn given_up(attempt_error: AttemptError<ClientOutcome>) -> SubmitError<ClientOutcome> {
+fn submit_error(attempt_error: AttemptError<ClientOutcome>) -> SubmitError<ClientOutcome> {
     match attempt_error {
         AttemptError::Unknown => SubmitError::Unknown,
         AttemptError::NotDone | AttemptError::StaleKey => SubmitError::NotDone,

@@ -35,9 +35,12 @@ pub struct Write {
 }
 
 impl Write {
-    fn statement(&self, note: Option<ForwardMetadata>) -> Arc<Statement> {
-        let keys = TransactionKeys { forward: note.map(|note| note.key), client: self.client_key.clone() };
-        let takes_key = note.is_some_and(|note| note.is_retry) || keys.client.is_some();
+    fn statement(&self, metadata: Option<ForwardMetadata>) -> Arc<Statement> {
+        let keys = TransactionKeys {
+            forward: metadata.map(|metadata| metadata.key),
+            client: self.client_key.clone(),
+        };
+        let takes_key = metadata.is_some_and(|metadata| metadata.is_retry) || keys.client.is_some();
         keyed_statement(&self.plan, &self.parameters, keys, takes_key).0
     }
 }
@@ -96,15 +99,15 @@ impl ForwardMember {
         match self.leader() {
             None => Err(AttemptError::NotDone),
             Some(node) if node == self.own() => {
-                let note = submission.retry_metadata();
-                let done = write_here(self.running.clone(), write.statement(note)).await;
-                done.map_err(|attempt_error| local_outcome(attempt_error, note.is_some()))
+                let metadata = submission.retry_metadata();
+                let done = write_here(self.running.clone(), write.statement(metadata)).await;
+                done.map_err(|attempt_error| local_outcome(attempt_error, metadata.is_some()))
             }
             Some(node) => {
-                let note = submission.forward_metadata(self.keys());
-                let what = if note.is_retry { "forwarded writes sent again" } else { "forwarded writes" };
+                let metadata = submission.forward_metadata(self.keys());
+                let what = if metadata.is_retry { "forwarded writes sent again" } else { "forwarded writes" };
                 self.cluster.world.count(what);
-                let statement = write.statement(Some(note));
+                let statement = write.statement(Some(metadata));
                 self.ask(node, move |there| write_here(there, statement)).await
             }
         }
@@ -203,7 +206,7 @@ impl Leader for Payment {
 }
 
 impl submit::Transaction for Payment {
-    async fn commit(&mut self, note: ForwardMetadata) -> Result<LogIndex, AttemptError<ClientOutcome>> {
+    async fn commit(&mut self, metadata: ForwardMetadata) -> Result<LogIndex, AttemptError<ClientOutcome>> {
         let (steps, rolls_back) = (self.steps.clone(), self.rolls_back);
         let done = match self.leader() {
             None => Err(AttemptError::NotDone),
@@ -212,7 +215,9 @@ impl submit::Transaction for Payment {
                 done.map_err(|attempt_error| local_outcome(attempt_error, false))
             }
             Some(node) => {
-                self.member.ask(node, move |there| pay_here(there, steps, rolls_back, Some(note.key))).await
+                self.member
+                    .ask(node, move |there| pay_here(there, steps, rolls_back, Some(metadata.key)))
+                    .await
             }
         };
         done.map(|done| done.index)

@@ -149,7 +149,7 @@ fn campaign(arguments: &Arguments) -> bool {
                             report.findings.push(format!("two runs of it differ: {difference}"));
                         }
                     }
-                    note(&sum, &report, is_twice, began);
+                    add_report(&sum, &report, is_twice, began);
                 }
             });
         }
@@ -173,7 +173,7 @@ fn campaign(arguments: &Arguments) -> bool {
     broken == 0 && total.void == 0
 }
 
-fn note(sum: &Mutex<(Total, u64)>, report: &Report, is_twice: bool, began: Instant) {
+fn add_report(sum: &Mutex<(Total, u64)>, report: &Report, is_twice: bool, began: Instant) {
     let mut sum = match sum.lock() {
         Ok(sum) => sum,
         Err(poisoned) => poisoned.into_inner(),

@@ -94,8 +94,8 @@ fn clients_verify_the_ca_and_the_host_name() {
     for host in ["db.example.org", "10.0.0.1"] {
         fixture.handshake(&certificates, &ours, host).unwrap();
     }
-    let stranger = fixture.handshake(&certificates, &ours, "other.example.org").unwrap_err();
-    assert!(matches!(stranger, Error::InvalidCertificate(_)), "{stranger}");
+    let foreign = fixture.handshake(&certificates, &ours, "other.example.org").unwrap_err();
+    assert!(matches!(foreign, Error::InvalidCertificate(_)), "{foreign}");
     fixture.write("ca.pem", &make_ca("another", 1).unwrap().certificate);
     let unknown = fixture.handshake(&certificates, &ours, "db.example.org").unwrap_err();
     assert!(matches!(unknown, Error::InvalidCertificate(_)), "{unknown}");

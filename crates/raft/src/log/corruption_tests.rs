@@ -97,8 +97,8 @@ fn every_flipped_bit_is_rejected_or_harmless() {
             flips += 1;
         }
     }
-    println!("{flips} flipped bits, {rejected} refused");
-    assert!(flips > 90_000 && rejected > 50_000, "{flips} flips, {rejected} refused");
+    println!("{flips} flipped bits, {rejected} rejected");
+    assert!(flips > 90_000 && rejected > 50_000, "{flips} flips, {rejected} rejected");
 }
 
 #[test]
@@ -179,7 +179,7 @@ fn a_lost_block_before_the_last_batch_is_rejected() {
                 rejected += usize::from(assert_rejected_or_same(image, 16 << 10, &before, &what));
             }
         }
-        assert!(tried > 5 && rejected == tried, "{tried} lost, {rejected} refused");
+        assert!(tried > 5 && rejected == tried, "{tried} lost, {rejected} rejected");
     }
 }
 

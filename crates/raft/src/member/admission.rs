@@ -189,8 +189,11 @@ mod tests {
             (append(vote(8, 2), Some(id(2, u64::MAX)), &[id(2, 0)]), "not consecutive"),
             (append(vote(8, 2), None, &[id(9, 0)]), "a later leader"),
         ] {
-            let told = check_vote(2, &request, || 7).err().unwrap_or_default();
-            assert!(if why.is_empty() { told.is_empty() } else { told.contains(why) }, "{request:?}: {told}");
+            let failure = check_vote(2, &request, || 7).err().unwrap_or_default();
+            assert!(
+                if why.is_empty() { failure.is_empty() } else { failure.contains(why) },
+                "{request:?}: {failure}"
+            );
         }
     }
 }

@@ -78,10 +78,10 @@ async fn a_node_with_a_secret_requires_authentication() {
     for (caller, called, why) in cases {
         let (node1, node2) = (node(1, caller.0, caller.1), node(2, called.0, called.1));
         let (connected, received) = call(&node1, &node2).await;
-        let told = connected.map(drop).map_err(|error| error.to_string()).err().unwrap_or_default();
+        let failure = connected.map(drop).map_err(|error| error.to_string()).err().unwrap_or_default();
         assert!(
-            if why.is_empty() { told.is_empty() } else { told.contains(why) },
-            "{caller:?} {called:?}: {told}"
+            if why.is_empty() { failure.is_empty() } else { failure.contains(why) },
+            "{caller:?} {called:?}: {failure}"
         );
         if why.is_empty() {
             assert_eq!(node1.cluster_membership.incarnation(2), Some(102));
@@ -213,9 +213,9 @@ async fn an_authenticated_node_gets_the_rejection_reason() {
         let caller = Credentials { cluster_membership, ..node(1, &["a"], false) };
         let called = node(2, &["a"], false);
         let (mut here, mut there) = duplex(1_000);
-        let (told, heard) = tokio::join!(caller.introduce_on(&mut here, to), called.receive(&mut there));
-        let told = told.unwrap_err().to_string();
-        assert!(told.contains(why), "{told}");
+        let (failure, heard) = tokio::join!(caller.introduce_on(&mut here, to), called.receive(&mut there));
+        let failure = failure.unwrap_err().to_string();
+        assert!(failure.contains(why), "{failure}");
         assert!(heard.is_err());
     }
     // A node that waits to be added has no clients of its own.

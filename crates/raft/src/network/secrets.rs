@@ -211,8 +211,8 @@ mod tests {
             (format!("{a}\nsesame").into_bytes(), "secret 2 is too short"),
             (vec![0xFF; 31], "at least 32 random bytes"),
         ] {
-            let told = parse(&content).unwrap_err();
-            assert!(told.contains(why), "{told}");
+            let failure = parse(&content).unwrap_err();
+            assert!(failure.contains(why), "{failure}");
         }
     }
 

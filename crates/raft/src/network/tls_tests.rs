@@ -91,17 +91,17 @@ async fn nodes_use_tls_if_both_can_and_never_leave_it_out_where_it_is_required()
         });
         assert_eq!(found, is_encrypted, "{caller:?} calls {called:?}: {connected:?}");
     }
-    let told = call(off, required).await.unwrap_err();
-    assert!(told.to_string().contains("requires TLS"), "{told}");
+    let failure = call(off, required).await.unwrap_err();
+    assert!(failure.to_string().contains("requires TLS"), "{failure}");
 }
 
 #[tokio::test]
 async fn a_node_with_a_certificate_from_another_ca_is_rejected_from_both_sides() {
     let (ours, other) = (make_ca("ours", 1).unwrap(), make_ca("other", 1).unwrap());
     for (caller, called) in [(&ours, &other), (&other, &ours)] {
-        let told = call(Some(tls(caller, false)), Some(tls(called, false))).await.unwrap_err();
-        assert_eq!(told.kind(), io::ErrorKind::PermissionDenied);
-        assert!(told.to_string().contains("TLS negotiation"), "{told}");
+        let failure = call(Some(tls(caller, false)), Some(tls(called, false))).await.unwrap_err();
+        assert_eq!(failure.kind(), io::ErrorKind::PermissionDenied);
+        assert!(failure.to_string().contains("TLS negotiation"), "{failure}");
     }
     // While TLS is optional, a wrong certificate does not prevent the connection.
     let (near, _far) = call(Some(tls(&ours, true)), Some(tls(&other, true))).await.unwrap();
@@ -144,8 +144,8 @@ async fn a_certificate_is_not_enough_to_sit_between_two_nodes() {
         let (stream, _) = far.accept().await.unwrap();
         authenticate(stream, &called).await.map(drop).unwrap_err()
     });
-    let told = member(1, Some(tls(&ca, false))).connect(&address, 2, Channel::Append).await.unwrap_err();
-    assert!(told.to_string().contains("does not know this node's secret"), "{told}");
+    let failure = member(1, Some(tls(&ca, false))).connect(&address, 2, Channel::Append).await.unwrap_err();
+    assert!(failure.to_string().contains("does not know this node's secret"), "{failure}");
     assert!(serving.await.unwrap().to_string().contains("invalid proof of the cluster secret"));
     // Both hellos went through the attacker, who could read them.
     let passed_on = attacking.await.unwrap();

@@ -42,8 +42,8 @@ impl RepeatedTransaction {
     /// Returns the next stored result. Fails if the statement differs from the original.
     pub fn run(&mut self, pending: &Pending) -> Result<Running, Failure> {
         let digest = digest(&pending.admitted);
-        match self.stored_results.pop_if(|answered| answered.digest == digest) {
-            Some(answered) => Ok(pending.replayed(answered, self.index)),
+        match self.stored_results.pop_if(|stored| stored.digest == digest) {
+            Some(stored) => Ok(pending.replayed(stored, self.index)),
             None => Err(failures::key_misused(&self.key)),
         }
     }

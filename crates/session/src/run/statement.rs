@@ -139,17 +139,17 @@ impl Pending {
     }
 
     /// Replays the result stored under the same key.
-    pub fn replayed(&self, answered: StoredResult, index: LogIndex) -> Running {
+    pub fn replayed(&self, stored: StoredResult, index: LogIndex) -> Running {
         let stored_entities =
-            answered.stored_entities.with_uuid(Arc::clone(&self.admitted.settings.database.uuid));
+            stored.stored_entities.with_uuid(Arc::clone(&self.admitted.settings.database.uuid));
         let Admitted { prepared, settings, security, .. } = &self.admitted;
         // Without an idempotency key this is still the first request, which a member has forwarded again.
         let is_visible = settings.client_key.is_none()
             || prepared.fields.is_empty()
-            || security.read_scope().covers(answered.scope)
-            || security.exact_scope() == answered.scope;
-        let rows = Rows::from_stored(answered.rows.filter(|_| is_visible), stored_entities);
-        Running { repeated: true, ..self.done(rows, answered.counters, index) }
+            || security.read_scope().covers(stored.scope)
+            || security.exact_scope() == stored.scope;
+        let rows = Rows::from_stored(stored.rows.filter(|_| is_visible), stored_entities);
+        Running { repeated: true, ..self.done(rows, stored.counters, index) }
     }
 
     /// Creates the result of a write that took effect at `index`.

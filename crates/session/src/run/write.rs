@@ -159,7 +159,7 @@ impl ClientSession {
         let is_target =
             stored_results.len() == 1 && client_key.is_none_or(|_| stored_results[0].digest == digest);
         match stored_results.pop() {
-            Some(answered) if is_target => Ok(pending.replayed(answered, applied.index)),
+            Some(stored) if is_target => Ok(pending.replayed(stored, applied.index)),
             _ => Err(failures::key_misused(client_key.unwrap_or_default())),
         }
     }
