@@ -158,6 +158,10 @@ class BoltBackend:
             self._connection = None
             raise
         except SamyamaError as error:
+            if error.code == codes.BOOKMARK_TIMEOUT:
+                error.add_note(
+                    "If the cluster was restored or rebuilt, connect again to discard old bookmarks."
+                )
             if error.code == codes.NOT_A_LEADER or isinstance(error, Unavailable | OutcomeUnknown):
                 self._pool.demote(connection.server)
             if error.code == codes.NOT_A_LEADER and self._pool.routed:

@@ -84,7 +84,7 @@ def watch(source: ref[_Pool], stop: threading.Event) -> None:
 
 
 def _check_server(pool: _Pool, server: str, sent_before: float) -> None:
-    """Abandon a silent server as soon as the cluster has replaced it, or else after ``_SILENCE_MAX_S``."""
+    """Abandon each request to a silent server once its database has another leader, or after ``_SILENCE_MAX_S``."""
 
     def connections() -> list[Connection]:
         return [connection for connection in pool.connections() if connection.server == server]
@@ -95,6 +95,11 @@ def _check_server(pool: _Pool, server: str, sent_before: float) -> None:
             connection for connection in connections() if connection.waiting_since < sent_before
         ]
 
+    def close(keep: set[str | None]) -> None:
+        for connection in connections():
+            if connection.database not in keep:
+                connection.close(f"no response for {time.monotonic() - sent_before:.1f} s")
+
     started = time.monotonic()
     for _ in Poll(_SILENCE_MAX_S):
         # The timeout grows, so that a slow network is not mistaken for silence.
@@ -102,11 +107,11 @@ def _check_server(pool: _Pool, server: str, sent_before: float) -> None:
         if not waiting() or _responds(server, timeout_s):
             return
         databases = {connection.database for connection in waiting()}
-        if all(pool.has_other_leader(database, server) for database in databases):
-            break
+        moved = {name for name in databases if pool.has_other_leader(name, server)}
+        if any(connection.database in moved for connection in waiting()):
+            close(keep=databases - moved)
     if waiting():
-        for connection in connections():
-            connection.close(f"no response for {time.monotonic() - sent_before:.1f} s")
+        close(keep=set())
 
 
 def _responds(server: str, timeout_s: float) -> bool:

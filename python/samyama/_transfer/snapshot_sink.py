@@ -117,7 +117,7 @@ class NewDatabase(SnapshotSink):
         progress: Progress,
         hooks: Hooks | None = None,
     ) -> None:
-        with tempfile.TemporaryDirectory() as directory:
+        with tempfile.TemporaryDirectory(prefix="samyama-staging-") as directory:
             if schema or hooks:
                 with _build(Path(directory), seed, schema, progress) as staged:
                     if hooks:
@@ -146,9 +146,10 @@ class NewDatabase(SnapshotSink):
 
     def _unfinished(self, cause: BaseException, state: str) -> Unfinished:
         return Unfinished(
-            f"{str(cause) or 'interrupted'}\n`{self.name}` {state} with its whole graph and schema, and may still be"
+            f"{str(cause) or 'interrupted'}\n`{self.name}` {state}, and may still be"
             f" read-only. When SHOW DATABASES YIELD * lists it as online everywhere, with the databaseID {self._id},"
-            f" run ALTER DATABASE `{self.name}` SET ACCESS READ WRITE."
+            f" run ALTER DATABASE `{self.name}` SET ACCESS READ WRITE. If it stays `starting` with all members up,"
+            " the uploaded graph was lost: drop the database and retry."
         )
 
 

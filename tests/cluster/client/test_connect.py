@@ -215,6 +215,30 @@ def test_the_client_leaves_a_frozen_server(
             frozen.resume()
 
 
+def test_a_database_without_failover_does_not_delay_the_others(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(connection, "_SILENCE_MAX_S", 3_600)
+    with Cluster(3) as cluster, samyama.connect(cluster.uri) as db, ThreadPoolExecutor() as pool:
+        names = ("one", "two", "three")
+        for name in names:
+            db.execute_query(f"CREATE DATABASE {name} TOPOLOGY 1 PRIMARY WAIT")
+        replicated = db.begin()
+        replicated.run("CREATE ()")
+        frozen = next(node for node in cluster if node.bolt == db.server_address())
+        hosted = next(name for name in names if db.server_address(name) == frozen.bolt)
+        single = db.session(database=hosted).begin_transaction()
+        single.run("CREATE ()")
+        frozen.pause()
+        try:
+            waiting = pool.submit(single.commit)
+            with pytest.raises(OutcomeUnknown, match="no response"):
+                replicated.commit()
+            assert not waiting.done()
+        finally:
+            frozen.resume()
+
+
 def test_use_is_routed_to_a_member_that_hosts_the_database(cluster: Cluster) -> None:
     with samyama.connect(cluster.uri) as db:
         for name in ("one", "two"):

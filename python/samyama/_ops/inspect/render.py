@@ -359,7 +359,7 @@ def verdict_lines(verdict: Verdict) -> Iterator[str]:
     for damage in verdict.damages:
         yield f"DAMAGED {damage}"
     if not verdict.damages:
-        yield "everything fits"
+        yield "no problems found"
 
 
 def _group_summary(group: GroupLog) -> Iterator[str]:
