@@ -21,7 +21,7 @@ from samyama import connect
 from samyama.testing import Cluster
 from samyama.testing.node import Node, wait_until
 
-__all__ = ["memory_bytes", "Figure", "measure_memory", "measure_node", "measure_sizes"]
+__all__ = ["memory_bytes", "Measurement", "measure_memory", "measure_node", "measure_sizes"]
 
 INDEX = "CREATE INDEX FOR (p:Person) ON (p.id)"
 NODES = "UNWIND $rows AS row CREATE (:Person {id: row.id, name: row.name, age: row.age})"
@@ -53,19 +53,19 @@ PARTS = (
 Row = dict[str, int | str]
 
 
-class Figure(NamedTuple):
+class Measurement(NamedTuple):
     name: str
     value: float
     unit: str
 
 
-def measure_memory(nodes: int) -> Iterator[Figure]:
+def measure_memory(nodes: int) -> Iterator[Measurement]:
     """Yield the memory growth for each part of a graph. The database has no log, which would distort it."""
     with samyama.open() as database:
         database.execute_query("CREATE INDEX FOR (p:ById) ON (p.id)")
         database.execute_query("CREATE INDEX FOR (p:ByName) ON (p.name)")
         for name, count, statement in PARTS:
-            # The first run has no rows. It keeps the memory of the compiler out of the figure.
+            # The first run has no rows. It keeps the memory of the compiler out of the measurement.
             database.execute_query(statement, first=0, last=-1, nodes=nodes)
             before, step = memory_bytes(os.getpid(), "VmRSS"), 200 // count
             for first in range(0, nodes, step):
@@ -73,49 +73,49 @@ def measure_memory(nodes: int) -> Iterator[Figure]:
                     statement, first=first, last=min(first + step, nodes) - 1, nodes=nodes
                 )
             grown = memory_bytes(os.getpid(), "VmRSS") - before
-            yield Figure(f"memory: {name}", grown / (nodes * count), "bytes")
+            yield Measurement(f"memory: {name}", grown / (nodes * count), "bytes")
 
 
-def measure_sizes(nodes: int, batch: int) -> Iterator[Figure]:
+def measure_sizes(nodes: int, batch: int) -> Iterator[Measurement]:
     """Yield the cost of a relationship in graphs of a hundredth and a tenth of the size."""
     for size in (nodes // 100, nodes // 10):
         with Cluster(1) as cluster:
             yield from _fill(cluster.leader(), size, batch)
 
 
-def measure_node(nodes: int, batch: int) -> Iterator[Figure]:
+def measure_node(nodes: int, batch: int) -> Iterator[Measurement]:
     """Fill a server, start it from a snapshot, and delete everything."""
     with Cluster(1) as cluster:
         node = cluster.leader()
         empty_bytes, empty_s = memory_bytes(node.pid, "VmRSS"), _processor_s(node)
 
-        def memory(name: str, field: str) -> Figure:
-            return Figure(
+        def memory(name: str, field: str) -> Measurement:
+            return Measurement(
                 f"memory: {name}",
                 (memory_bytes(node.pid, field) - empty_bytes) / nodes,
                 "bytes per node",
             )
 
         yield from _fill(node, nodes, batch)
-        yield Figure("creating the graph", _processor_s(node) - empty_s, "s of CPU")
+        yield Measurement("creating the graph", _processor_s(node) - empty_s, "s of CPU")
         yield memory("peak during creation, with the log", "VmHWM")
         _take_snapshot(cluster, node)
         node.stop()
         began = time.perf_counter()
         node.restart(TIMEOUT_S)
         start_s = time.perf_counter() - began
-        yield Figure("startup without a graph", empty_s, "s of CPU")
-        yield Figure("startup from a snapshot", start_s, "s of wall time")
-        yield Figure("startup from a snapshot", _processor_s(node), "s of CPU")
+        yield Measurement("startup without a graph", empty_s, "s of CPU")
+        yield Measurement("startup from a snapshot", start_s, "s of wall time")
+        yield Measurement("startup from a snapshot", _processor_s(node), "s of CPU")
         yield memory("peak during that startup", "VmHWM")
         before_s = _processor_s(node)
         with _connected(node) as session:
             while node.status().nodes:
                 session.run(DELETE).consume()
-        yield Figure("deleting the graph", _processor_s(node) - before_s, "s of CPU")
+        yield Measurement("deleting the graph", _processor_s(node) - before_s, "s of CPU")
 
 
-def _fill(node: Node, nodes: int, batch: int) -> Iterator[Figure]:
+def _fill(node: Node, nodes: int, batch: int) -> Iterator[Measurement]:
     """Create nodes with three properties and an index, then relationships between random nodes."""
     pick, relationships = random.Random(0).randrange, round(nodes * RELATIONSHIPS_A_NODE)
     loads: list[tuple[str, str, int, Callable[[int], Row]]] = [
@@ -138,8 +138,8 @@ def _fill(node: Node, nodes: int, batch: int) -> Iterator[Figure]:
                 session.run(statement, rows=rows).consume()
                 waited_s += time.perf_counter() - started
             name = f"a graph of {nodes:,} nodes: creating {kind}"
-            yield Figure(name, (_processor_s(node) - before_s) / count * 1e6, "µs of CPU each")
-            yield Figure(name, count / waited_s, "a second")
+            yield Measurement(name, (_processor_s(node) - before_s) / count * 1e6, "µs of CPU each")
+            yield Measurement(name, count / waited_s, "a second")
     status = node.status()
     if (status.nodes, status.relationships) != (nodes, relationships):
         raise RuntimeError(
@@ -198,8 +198,8 @@ def main(nodes: int, batch: int, only: str | None) -> None:
         "node": measure_node(nodes, batch),
     }
     for part in [only] if only else parts:
-        for figure in parts[part]:
-            click.echo(f"{figure.name:68} {figure.value:12,.2f} {figure.unit}")
+        for measurement in parts[part]:
+            click.echo(f"{measurement.name:68} {measurement.value:12,.2f} {measurement.unit}")
 
 
 if __name__ == "__main__":

@@ -23,13 +23,13 @@ VISIT_MAX_MS, FILES_MAX_BYTES = 1_000, 1_000_000
 DRAG_S = 3
 
 #: Records the first frame with the editor and the tutorial, which needs a database response.
-NOTE_READY = """(function look() {
+RECORD_READY = """(function look() {
   if (document.querySelector(".cm-content") && document.querySelector(".lessons")) window.readyMs = performance.now();
   else requestAnimationFrame(look);
 })()"""
 TRANSFERRED = "performance.getEntries().reduce((sum, entry) => sum + (entry.transferSize ?? 0), 0)"
 #: Records each repaint, which copies one image.
-NOTE_FRAMES = """canvas => {
+RECORD_FRAMES = """canvas => {
   const context = canvas.getContext("2d");
   window.painted = [];
   context.drawImage = (...given) => {
@@ -59,12 +59,12 @@ ON_A_NODE = """canvas => {
 
 def fill(cluster: Cluster) -> None:
     """Makes groups of nodes. One relationship in twenty leads to any node, the others stay in their group."""
-    chance = random.Random(1)
+    rng = random.Random(1)
     pairs = []
     for number in range(RELATIONSHIPS):
         start = number % NODES
-        near = start - start % GROUP_NODES + chance.randrange(GROUP_NODES)
-        pairs.append([start, chance.randrange(NODES) if chance.random() < 0.05 else near])
+        near = start - start % GROUP_NODES + rng.randrange(GROUP_NODES)
+        pairs.append([start, rng.randrange(NODES) if rng.random() < 0.05 else near])
     with cluster.driver() as driver:
         for at, label in enumerate(LABELS):
             ids = [id for id in range(NODES) if id // GROUP_NODES % len(LABELS) == at]
@@ -84,7 +84,7 @@ def first_visit(console: Console) -> tuple[float, int]:
     assert browser is not None
     with browser.new_context() as context:
         page = context.new_page()
-        page.add_init_script(NOTE_READY)
+        page.add_init_script(RECORD_READY)
         page.goto(console.address)
         return page.wait_for_function("() => window.readyMs").json_value(), page.evaluate(
             TRANSFERRED
@@ -96,7 +96,7 @@ def frames_per_s(page: Page, x: float, y: float) -> float:
     canvas = page.locator("canvas")
     page.mouse.move(x, y)
     page.mouse.down()
-    canvas.evaluate(NOTE_FRAMES)
+    canvas.evaluate(RECORD_FRAMES)
     frames: int = canvas.evaluate(MOVE, [x, y, DRAG_S * 1000])
     page.mouse.up()
     assert frames > 0, "nothing was dragged"
@@ -110,11 +110,11 @@ def large_picture(console: Console) -> None:
     page.keyboard.press("ControlOrMeta+Enter")
     page.wait_for_function("() => document.querySelector('canvas')")
     seen_s = time.perf_counter() - began
-    page.wait_for_function("() => document.querySelector('[data-stands-after]')")
-    stand_s = time.perf_counter() - began
+    page.wait_for_function("() => document.querySelector('[data-settled-after]')")
+    settled_s = time.perf_counter() - began
     size = f"{NODES:,} nodes, {RELATIONSHIPS:,} relationships"
     page.get_by_text(size).wait_for()
-    print(f"{size}: appear {seen_s:.1f} s and settle {stand_s:.1f} s after Run")
+    print(f"{size}: appear {seen_s:.1f} s and settle {settled_s:.1f} s after Run")
     page.screenshot(path=PICTURES / "large.png")
     node = page.locator("canvas").evaluate(ON_A_NODE)
     print(f"dragging a node: {frames_per_s(page, *node):.0f} frames per second")

@@ -35,12 +35,12 @@ SEARCH = "CALL db.index.fulltext.queryNodes('words', $text, {limit: $limit}) YIE
 
 def _texts(count: int) -> tuple[list[str], list[str]]:
     """Return the stems, the most frequent first, and the texts."""
-    chance = random.Random(0)
+    rng = random.Random(0)
     letters = itertools.product("bdfgkmpt", "aiou", "bdfgkmpt", "aiou", "lmnrs", "bfkp")
-    stems = chance.sample(["".join(stem) for stem in letters], VOCABULARY)
+    stems = rng.sample(["".join(stem) for stem in letters], VOCABULARY)
     words = [stem + ending for stem in stems for ending in ("", "s", "ing")]
     weights = list(itertools.accumulate(1 / rank for rank in range(1, len(words) + 1)))
-    texts = [chance.choices(words, cum_weights=weights, k=WORDS_PER_TEXT) for _ in range(count)]
+    texts = [rng.choices(words, cum_weights=weights, k=WORDS_PER_TEXT) for _ in range(count)]
     return stems, [" ".join(text) for text in texts]
 
 

@@ -1,4 +1,4 @@
-"""Prints the structure of the code: crates with their dependencies, the longest files and functions, and some figures.
+"""Prints the structure of the code: crates with their dependencies, the longest files and functions, and some metrics.
 
 ``python -m tools.structure`` describes the files of this checkout, ``python -m tools.structure --at COMMIT`` those of a
 commit. The output is for reading; ``tests/unit/repository`` has the rules.
@@ -14,7 +14,7 @@ import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
-from tools.figures import lines_of, product, report
+from tools.metrics import lines_of, product, report
 
 ROOT = Path(__file__).resolve().parent.parent
 RUST_FUNCTION = re.compile(
@@ -113,7 +113,7 @@ def main() -> None:
     print("\nLongest files:", *(f"  {lines:>6}  {name}" for lines, name in longest[:10]), sep="\n")
     longest = sorted(functions(files), reverse=True)
     print("\nLongest functions:", *(f"  {n:>6}  {place}" for n, place in longest[:10]), sep="\n")
-    print("\nStructure metrics (see tools/figures.py):")
+    print("\nStructure metrics (see tools/metrics.py):")
     for name, value in report(files):
         print(f"  {name:<56}{value}")
 

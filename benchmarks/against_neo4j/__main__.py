@@ -23,7 +23,7 @@ from rich.console import Console
 from tests.embedded.against_neo4j.neo4j import Neo4jUnavailable
 from tests.long.cliffs import known
 
-from benchmarks.against_neo4j.measure import Figures, Trial
+from benchmarks.against_neo4j.measure import Measurements, Trial
 from benchmarks.against_neo4j.network import Sizes
 from benchmarks.against_neo4j.queries import cliff_queries, read_queries
 from benchmarks.against_neo4j.servers import Server, Stores, add_network_arguments
@@ -45,7 +45,7 @@ def _arguments() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def _run(arguments: argparse.Namespace, servers: list[Server]) -> Iterator[Figures]:
+def _run(arguments: argparse.Namespace, servers: list[Server]) -> Iterator[Measurements]:
     sizes = Sizes.of(arguments.size)
     queries = [query for query in read_queries() if re.search(arguments.only, query.name)]
     if not arguments.alone:
@@ -69,14 +69,14 @@ def _run(arguments: argparse.Namespace, servers: list[Server]) -> Iterator[Figur
             trial.compare()
         # The JIT recompiles code that a new query uses differently, so run all queries before measuring any.
         for trial in trials:
-            if not trial.figures.problem and not arguments.alone:
+            if not trial.measurements.problem and not arguments.alone:
                 trial.warm_up(arguments.warm_up_s * 2 / 3)
         for trial in trials:
-            if not trial.figures.problem:
+            if not trial.measurements.problem:
                 trial.warm_up(arguments.warm_up_s / 3)
                 trial.measure(arguments.measure_s, arguments.requests)
-            yield trial.figures
-            if arguments.profile and not trial.figures.problem:
+            yield trial.measurements
+            if arguments.profile and not trial.measurements.problem:
                 parameters = next(trial.query.parameters(sizes))
                 for server in servers:
                     reply = server.connection.run(f"PROFILE {trial.query.text}", parameters)
@@ -92,16 +92,16 @@ def _line(name: str, cells: list[str]) -> str:
     return f"| {name:<30} | {' | '.join(f'{cell:>14}' for cell in cells)} |"
 
 
-def _row(figures: Figures) -> str:
-    if figures.problem:
-        return _line(figures.name, [" ".join(figures.problem.split())])
-    times = [*figures.elapsed_ms.values(), *figures.processor_ms.values()]
-    ratio = [f"{figures.ratio:.2f}"] if figures.ratio else []
-    return _line(figures.name, [f"{time:.3f}" for time in times] + ratio)
+def _row(measurements: Measurements) -> str:
+    if measurements.problem:
+        return _line(measurements.name, [" ".join(measurements.problem.split())])
+    times = [*measurements.elapsed_ms.values(), *measurements.processor_ms.values()]
+    ratio = [f"{measurements.ratio:.2f}"] if measurements.ratio else []
+    return _line(measurements.name, [f"{time:.3f}" for time in times] + ratio)
 
 
-def _summary(results: list[Figures]) -> dict[str, Any]:
-    good = [figures for figures in results if not figures.problem]
+def _summary(results: list[Measurements]) -> dict[str, Any]:
+    good = [measurements for measurements in results if not measurements.problem]
     summary: dict[str, Any] = {"queries": len(results), "problems": len(results) - len(good)}
     summary["compared_without_rows"] = [result.name for result in good if not result.rows_compared]
     # The cliffs are excluded from the means, because they were chosen for their extreme ratios.
@@ -143,9 +143,9 @@ def main() -> int:
         servers = [stack.enter_context(stores.serve(name)) for name in names]
         print("Comparing the results and warming up", file=sys.stderr)
         print(*lines, sep="\n", flush=True)
-        for figures in _run(arguments, servers):
-            results.append(figures)
-            lines.append(_row(figures))
+        for measurements in _run(arguments, servers):
+            results.append(measurements)
+            lines.append(_row(measurements))
             print(lines[-1], flush=True)
     summary = {"relationships": arguments.size, "load_average": round(os.getloadavg()[1], 1)}
     summary |= _summary(results)
@@ -153,7 +153,7 @@ def main() -> int:
     print(ending)
     if arguments.report:
         arguments.report.parent.mkdir(parents=True, exist_ok=True)
-        document = summary | {"results": [asdict(figures) for figures in results]}
+        document = summary | {"results": [asdict(measurements) for measurements in results]}
         Path(f"{arguments.report}.json").write_text(json.dumps(document, indent=2), "utf-8")
         Path(f"{arguments.report}.md").write_text("\n".join([*lines, ending, ""]), "utf-8")
     return 1 if summary["problems"] or not results else 0

@@ -25,7 +25,7 @@ SLOW_S = 2.0
 
 
 @dataclass
-class Figures:
+class Measurements:
     """The result of one query. Times are per request, by server name."""
 
     name: str
@@ -45,7 +45,7 @@ class Trial:
 
     def __init__(self, query: Query, sizes: Sizes, servers: list[Server]) -> None:
         self.query, self.sizes, self.servers = query, sizes, servers
-        self.figures = Figures(query.name)
+        self.measurements = Measurements(query.name)
         self._parameters = query.parameters(sizes)
         #: Recent request latency, by server name.
         self._recent_s: dict[str, float] = {}
@@ -63,16 +63,16 @@ class Trial:
                         self.query.text, parameters, tx_timeout=TIMEOUT_MS
                     ).rows
                 except BoltFailure as failure:
-                    self.figures.problem = f"{server.name} fails: {failure}"
+                    self.measurements.problem = f"{server.name} fails: {failure}"
                     return
                 self._recent_s[server.name] = time.perf_counter() - started
                 results.append(rows if self.query.ordered else sorted(rows, key=repr))
-            self.figures.rows_compared += len(results[0])
+            self.measurements.rows_compared += len(results[0])
             if not same(results[0], results[-1]):
                 shown = " against ".join(f"{result!r:.300}" for result in results)
-                self.figures.problem = f"the results differ for {parameters}: {shown}"
+                self.measurements.problem = f"the results differ for {parameters}: {shown}"
                 return
-            if self.figures.rows_compared and max(self._recent_s.values()) > 0.2:
+            if self.measurements.rows_compared and max(self._recent_s.values()) > 0.2:
                 return
 
     def warm_up(self, seconds: float) -> None:
@@ -115,15 +115,17 @@ class Trial:
                 elapsed[server.name].append(list(map(server.connection.seconds, requests)))
                 compiled, used = _compilers_s(server) - compiled, _processor_s(server.pid) - before
                 processor[server.name].append(max(0, used - compiled) / count)
-                self.figures.compiling += compiled and compiled / max(used, compiled) / rounds
-        figures = self.figures
-        figures.requests = count * rounds
+                self.measurements.compiling += compiled and compiled / max(used, compiled) / rounds
+        measurements = self.measurements
+        measurements.requests = count * rounds
         for name, times in elapsed.items():
             medians = map(statistics.median, zip(*times, strict=True))
-            figures.elapsed_ms[name] = 1000 * statistics.mean(medians)
-            figures.processor_ms[name] = 1000 * statistics.median(processor[name])
+            measurements.elapsed_ms[name] = 1000 * statistics.mean(medians)
+            measurements.processor_ms[name] = 1000 * statistics.median(processor[name])
         if "neo4j" in elapsed:
-            figures.ratio = figures.elapsed_ms["neo4j"] / figures.elapsed_ms["samyama"]
+            measurements.ratio = (
+                measurements.elapsed_ms["neo4j"] / measurements.elapsed_ms["samyama"]
+            )
 
     def _requests(self, count: int) -> list[bytes]:
         """Return the same requests each time for a read, and new ones for an update."""

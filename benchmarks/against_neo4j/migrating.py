@@ -135,7 +135,7 @@ def _processor_s(pid: int | None) -> float:
 
 
 def _migrate(neo4j: Neo4j, directory: Path) -> float:
-    """Print the figures of a migration, and return its time."""
+    """Print the measurements of a migration, and return its time."""
     with Cluster(1, directory=directory) as cluster:
         node, neo4j_before_s = cluster.nodes[0], _processor_s(neo4j.pid)
         before = resource.getrusage(resource.RUSAGE_CHILDREN)

@@ -1,6 +1,6 @@
 """The required and target ratios of the release benchmarks.
 
-Absolute times vary between machines, so each is divided by a baseline (``yardsticks.py``) from the same run. Lower
+Absolute times vary between machines, so each is divided by a baseline (``baselines.py``) from the same run. Lower
 is better.
 """
 
@@ -10,30 +10,30 @@ from collections.abc import Mapping
 
 import msgspec
 
-__all__ = ["FIGURES", "Figure"]
+__all__ = ["METRICS", "Metric"]
 
 
-class Figure(msgspec.Struct, frozen=True):
+class Metric(msgspec.Struct, frozen=True):
     """A benchmark. Its ratio must not exceed ``floor``; ``goal`` is the target."""
 
     name: str
     title: str
     unit: str
-    #: How many of each yardstick one operation is compared with. A size has none.
-    yardstick: dict[str, float]
+    #: How many of each baseline one operation is compared with. A size has none.
+    baseline: dict[str, float]
     floor: float
     goal: float
 
-    def ratio(self, value: float, yardsticks_us: Mapping[str, float]) -> float:
-        """Return the time of one operation relative to its yardstick. A size is returned unchanged."""
-        if not self.yardstick:
+    def ratio(self, value: float, baselines_us: Mapping[str, float]) -> float:
+        """Return the time of one operation relative to its baseline. A size is returned unchanged."""
+        if not self.baseline:
             return value
         if self.unit == "/s":
             operation_us = 1e6 / value if value else float("inf")
         else:
             operation_us = value * {"us": 1, "ms": 1000}[self.unit]
         return operation_us / sum(
-            count * yardsticks_us[name] for name, count in self.yardstick.items()
+            count * baselines_us[name] for name, count in self.baseline.items()
         )
 
 
@@ -41,18 +41,18 @@ class Figure(msgspec.Struct, frozen=True):
 # share their flush.
 # fmt: off
 _TABLE = (
-    #      name                  title                                           unit  yardstick                       floor goal
-    Figure("write_p50_1x1",      "three nodes, CREATE, one client, P50",         "ms", {"flush": 1, "echo": 2},        8,    3.5),
-    Figure("writes_64x1",        "three nodes, CREATE, 64 connections",          "/s", {"flush": 1 / 64, "echo": 1},   7,    3.5),
-    Figure("writes_64x16",       "three nodes, CREATE, 64 connections x 16",     "/s", {"flush": 1 / 1024, "echo": 1}, 3.5,  1.5),
-    Figure("reads_64x1",         "one node, point read, 64 connections",         "/s", {"echo": 1},                    3,    1.5),
-    Figure("reads_64x16",        "one node, point read, 64 connections x 16",    "/s", {"echo": 1},                    0.9,  0.35),
-    Figure("count_3_hops",       "3-hop count in the engine, a thousand paths",  "us", {"array": 1},                   6,    1.5),
-    Figure("relationship_bytes", "memory of a relationship without properties",  "B",  {},                             72,   48),
-    Figure("embedded_read",      "embedded point read from Python, plan cached", "us", {"sqlite": 1},                  12,   1.5),
-    Figure("plan_hit",           "plan of a cached query found",                 "us", {"sqlite": 1},                  0.1,  0.03),
-    Figure("plan_miss",          "five clauses compiled in Python",              "ms", {"sqlite": 1},                  750,  300),
+    #      name                  title                                           unit  baseline                       floor goal
+    Metric("write_p50_1x1",      "three nodes, CREATE, one client, P50",         "ms", {"flush": 1, "echo": 2},        8,    3.5),
+    Metric("writes_64x1",        "three nodes, CREATE, 64 connections",          "/s", {"flush": 1 / 64, "echo": 1},   7,    3.5),
+    Metric("writes_64x16",       "three nodes, CREATE, 64 connections x 16",     "/s", {"flush": 1 / 1024, "echo": 1}, 3.5,  1.5),
+    Metric("reads_64x1",         "one node, point read, 64 connections",         "/s", {"echo": 1},                    3,    1.5),
+    Metric("reads_64x16",        "one node, point read, 64 connections x 16",    "/s", {"echo": 1},                    0.9,  0.35),
+    Metric("count_3_hops",       "3-hop count in the engine, a thousand paths",  "us", {"array": 1},                   6,    1.5),
+    Metric("relationship_bytes", "memory of a relationship without properties",  "B",  {},                             72,   48),
+    Metric("embedded_read",      "embedded point read from Python, plan cached", "us", {"sqlite": 1},                  12,   1.5),
+    Metric("plan_hit",           "plan of a cached query found",                 "us", {"sqlite": 1},                  0.1,  0.03),
+    Metric("plan_miss",          "five clauses compiled in Python",              "ms", {"sqlite": 1},                  750,  300),
 )
 # fmt: on
 
-FIGURES = {figure.name: figure for figure in _TABLE}
+METRICS = {metric.name: metric for metric in _TABLE}

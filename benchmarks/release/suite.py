@@ -14,9 +14,9 @@ import msgspec
 
 import samyama
 from benchmarks.cpu import cpu_seconds
+from benchmarks.release.baselines import echo_us, median_us, sqlite_read_us
 from benchmarks.release.disk import SyncFloor, sync_floor
-from benchmarks.release.goals import FIGURES, Figure
-from benchmarks.release.yardsticks import echo_us, median_us, sqlite_read_us
+from benchmarks.release.goals import METRICS, Metric
 from samyama._ops.load_generator import (
     Generator,
     Load,
@@ -44,13 +44,13 @@ FIVE_CLAUSES = (
 
 
 class Measured(msgspec.Struct, frozen=True, kw_only=True):
-    """A measured figure with its floor and goal, and the load that it comes from."""
+    """A measured metric with its floor and goal, and the load that it comes from."""
 
     name: str
     value: float
-    #: The times of the yardsticks, measured right before or after this figure.
-    yardsticks_us: dict[str, float]
-    #: What ``floor`` and ``goal`` apply to. See ``Figure.ratio``.
+    #: The times of the baselines, measured right before or after this metric.
+    baselines_us: dict[str, float]
+    #: What ``floor`` and ``goal`` apply to. See ``Metric.ratio``.
     ratio: float
     floor: float
     goal: float
@@ -91,7 +91,7 @@ def measure(
 ) -> Suite:
     """Run all benchmarks, with data in ``directory``. ``on_result`` receives each result.
 
-    The figures of the graph store alone are taken from ``store_report``, and are left out without it.
+    The metrics of the graph store alone are taken from ``store_report``, and are left out without it.
     """
     found, before = machine(), sync_floor(directory)
     measured = []
@@ -114,20 +114,20 @@ def measure(
 def _evaluate(
     name: str,
     value: float,
-    yardsticks_us: dict[str, float],
+    baselines_us: dict[str, float],
     report: Report | None = None,
     cpu_us: dict[str, float] | None = None,
 ) -> Measured:
-    figure: Figure = FIGURES[name]
-    ratio = figure.ratio(value, yardsticks_us)
-    reached = ratio <= figure.floor and (report is None or not report.errors)
+    metric: Metric = METRICS[name]
+    ratio = metric.ratio(value, baselines_us)
+    reached = ratio <= metric.floor and (report is None or not report.errors)
     return Measured(
         name=name,
         value=value,
-        yardsticks_us=yardsticks_us,
+        baselines_us=baselines_us,
         ratio=ratio,
-        floor=figure.floor,
-        goal=figure.goal,
+        floor=metric.floor,
+        goal=metric.goal,
         reached=reached,
         report=report,
         cpu_us=cpu_us or {},
@@ -162,7 +162,7 @@ def _writes(directory: Path, duration_ms: int) -> Iterator[Measured]:
         "name": TextBytes(PAYLOAD_BYTES),
         "age": Random(18, 90),
     }
-    yardsticks_us = {"flush": sync_floor(directory).p50_us, "echo": echo_us()}
+    baselines_us = {"flush": sync_floor(directory).p50_us, "echo": echo_us()}
     with Cluster(3, directory=directory / "writes") as cluster:
         leader = cluster.leader()
 
@@ -180,16 +180,14 @@ def _writes(directory: Path, duration_ms: int) -> Iterator[Measured]:
             )
 
         report, cpu_us = load(1, 1)
-        yield _evaluate(
-            "write_p50_1x1", report.latency.p50_us / 1000, yardsticks_us, report, cpu_us
-        )
+        yield _evaluate("write_p50_1x1", report.latency.p50_us / 1000, baselines_us, report, cpu_us)
         for name, depth in (("writes_64x1", 1), ("writes_64x16", 16)):
             report, cpu_us = load(64, depth)
-            yield _evaluate(name, report.per_s, yardsticks_us, report, cpu_us)
+            yield _evaluate(name, report.per_s, baselines_us, report, cpu_us)
 
 
 def _reads(directory: Path, duration_ms: int) -> Iterator[Measured]:
-    yardsticks_us = {"echo": echo_us()}
+    baselines_us = {"echo": echo_us()}
     with Cluster(1, directory=directory / "reads") as cluster:
         leader = cluster.leader()
         once = Load(
@@ -217,7 +215,7 @@ def _reads(directory: Path, duration_ms: int) -> Iterator[Measured]:
                     duration_ms=duration_ms,
                 ),
             )
-            yield _evaluate(name, report.per_s, yardsticks_us, report, cpu_us)
+            yield _evaluate(name, report.per_s, baselines_us, report, cpu_us)
 
 
 def _must_succeed(load: Load) -> None:
@@ -227,7 +225,7 @@ def _must_succeed(load: Load) -> None:
 
 
 def _store(text: str) -> Iterator[Measured]:
-    """Read the figures of the graph store from the output of ``crates/graph/examples/load.rs``."""
+    """Read the metrics of the graph store from the output of ``crates/graph/examples/load.rs``."""
     relationship = re.search(r"relationships: .* ([\d.]+) bytes each", text)
     count = re.search(r"3-hop count: ([\d.]+) us", text)
     array = re.search(r"plain array: ([\d.]+) us", text)
@@ -242,14 +240,14 @@ def _embedded() -> Iterator[Measured]:
     with samyama.open() as db:
         db.execute(INDEX).consume()
         db.execute(NODES, name="x" * PAYLOAD_BYTES).consume()
-        yardsticks_us = {"sqlite": sqlite_read_us(READ_NODES, "x" * PAYLOAD_BYTES)}
+        baselines_us = {"sqlite": sqlite_read_us(READ_NODES, "x" * PAYLOAD_BYTES)}
         read_us = median_us(lambda id: db.execute(POINT_READ, id=id).consume())
-        yield _evaluate("embedded_read", read_us, yardsticks_us)
+        yield _evaluate("embedded_read", read_us, baselines_us)
         rounds = [db._node.plan_hit_ns(POINT_READ, {"id": 1}, 10_000) for _ in range(25)]
         hit_ns = statistics.median(ns for ns in rounds if ns is not None)
-        yield _evaluate("plan_hit", hit_ns / 1000, yardsticks_us)
+        yield _evaluate("plan_hit", hit_ns / 1000, baselines_us)
         miss_us = median_us(
             lambda number: db.execute(FIVE_CLAUSES.replace("other", f"other{number}")).consume(),
             200,
         )
-        yield _evaluate("plan_miss", miss_us / 1000, yardsticks_us)
+        yield _evaluate("plan_miss", miss_us / 1000, baselines_us)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from rich.table import Table
 
+from benchmarks.release.baselines import BASELINES
 from benchmarks.release.disk import SyncFloor
-from benchmarks.release.goals import FIGURES
+from benchmarks.release.goals import METRICS
 from benchmarks.release.suite import Suite
-from benchmarks.release.yardsticks import YARDSTICKS
 from samyama._cli.terminal import Console
 
 __all__ = ["print_suite"]
@@ -22,15 +22,15 @@ def _milliseconds(us: float) -> str:
 
 
 def print_suite(console: Console, suite: Suite) -> None:
-    """Print all figures with their floors and goals."""
+    """Print all metrics with their floors and goals."""
     table = Table(
         title="Release benchmarks",
-        caption="A ratio is the time of one operation divided by that of its yardstick. It must not exceed the floor.",
+        caption="A ratio is the time of one operation divided by that of its baseline. It must not exceed the floor.",
     )
     for column in (
-        "figure",
+        "metric",
         "measured",
-        "yardstick",
+        "baseline",
         "ratio",
         "floor",
         "goal",
@@ -38,17 +38,17 @@ def print_suite(console: Console, suite: Suite) -> None:
         "P50 / P99 ms",
         "CPU us per operation",
     ):
-        table.add_column(column, justify="left" if column == "figure" else "right")
+        table.add_column(column, justify="left" if column == "metric" else "right")
     for result in suite.measured:
-        figure = FIGURES[result.name]
+        metric = METRICS[result.name]
         reached = result.ratio <= result.goal and result.reached
         verdict = "goal met" if reached else "floor met" if result.reached else "[bold red]MISSED"
         latency = result.report.latency if result.report else None
         table.add_row(
-            figure.title,
-            f"{_number(result.value)} {figure.unit}",
-            " + ".join(_part(name, count) for name, count in figure.yardstick.items()),
-            _number(result.ratio) if figure.yardstick else "",
+            metric.title,
+            f"{_number(result.value)} {metric.unit}",
+            " + ".join(_part(name, count) for name, count in metric.baseline.items()),
+            _number(result.ratio) if metric.baseline else "",
             _number(result.floor),
             _number(result.goal),
             verdict,
@@ -56,9 +56,9 @@ def print_suite(console: Console, suite: Suite) -> None:
             f"{sum(result.cpu_us.values()):.1f}" if result.cpu_us else "",
         )
     console.print(table)
-    for name, meaning in YARDSTICKS.items():
+    for name, meaning in BASELINES.items():
         times = [
-            result.yardsticks_us[name] for result in suite.measured if name in result.yardsticks_us
+            result.baselines_us[name] for result in suite.measured if name in result.baselines_us
         ]
         if times:
             shown = ", then ".join(map(_number, dict.fromkeys(times)))

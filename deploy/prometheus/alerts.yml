@@ -51,10 +51,10 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: Node {{ $labels.instance }} knows no leader of {{ $labels.database
+      summary: Node {{ $labels.instance }} sees no leader for {{ $labels.database
         }}.
       description: 'The node is cut off from the leader: it acknowledges no writes
-        and answers no linearizable reads. Its stale reads work.'
+        and serves no linearizable reads. Its stale reads work.'
       runbook: docs/operations/alerts/leader_unknown.md
   - alert: SamyamaTwoLeaders
     expr: sum by (job, database) (samyama_raft_is_leader) > 1
@@ -62,7 +62,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: '{{ $value }} nodes of {{ $labels.job }} believe that they lead {{
+      summary: '{{ $value }} nodes of {{ $labels.job }} claim to be leaders of {{
         $labels.database }}.'
       description: A former leader is partitioned and has not seen the new term. It
         cannot acknowledge writes, so consistency is not at risk.
@@ -118,8 +118,8 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: A sync of the log of {{ $labels.instance }} has not returned for {{
-        $value }} ms.
+      summary: A log sync on {{ $labels.instance }} has not returned for {{ $value
+        }} ms.
       description: The disk is unresponsive, so the node cannot flush or vote. Writes
         to the databases that it leads may wait, although it still sends heartbeats.
         [SamyamaSlowDisk](slow_disk.md) sees a sync only when it has ended.
@@ -232,8 +232,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: The files of the log of {{ $labels.instance }} take {{ $value }} bytes,
-        far more than its open databases need.
+      summary: The log files of {{ $labels.instance }} take {{ $value }} bytes, far
+        more than its open databases need.
       description: All databases of a node share the files of the log. A database
         that is stopped or quarantined makes no snapshot, so the files with its last
         entries stay. They do not grow, but many such databases add up.
@@ -267,8 +267,8 @@ groups:
       severity: warning
     annotations:
       summary: The certificate of {{ $labels.instance }} expires in less than 30 days.
-      description: Clients that check certificates refuse to connect to this node
-        once its certificate has expired. With tls.peers, the other nodes do the same.
+      description: Clients that check certificates cannot connect to this node once
+        its certificate has expired. With tls.peers, neither can the other nodes.
         Open connections stay open.
       runbook: docs/operations/alerts/certificate_expiring.md
   - alert: SamyamaDiskFillingUp

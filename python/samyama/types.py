@@ -261,7 +261,7 @@ def _clock(nanoseconds: int, tz: dt.tzinfo | None = None) -> dt.time | None:
     return dt.time(seconds // 3600, seconds // 60 % 60, seconds % 60, rest // 1000, tzinfo=tz)
 
 
-def _moment(seconds: int, nanoseconds: int) -> dt.datetime | None:
+def _naive_datetime(seconds: int, nanoseconds: int) -> dt.datetime | None:
     days, rest = divmod(seconds, _DAY_S)
     clock = _clock(rest * _SECOND_NS + nanoseconds)
     if clock is None or not 1 <= days + _EPOCH_DAY <= dt.date.max.toordinal():
@@ -291,7 +291,7 @@ def make_time(nanoseconds: int, offset_seconds: int) -> dt.time | Temporal:
 
 
 def make_local_datetime(seconds: int, nanoseconds: int) -> dt.datetime | Temporal:
-    return _moment(seconds, nanoseconds) or Temporal(
+    return _naive_datetime(seconds, nanoseconds) or Temporal(
         "local_datetime", seconds=seconds, nanoseconds=nanoseconds
     )
 
@@ -300,7 +300,7 @@ def make_datetime(
     seconds: int, nanoseconds: int, offset_seconds: int, zone: str | None
 ) -> dt.datetime | Temporal:
     exact = Temporal("datetime", 0, seconds, nanoseconds, offset_seconds, zone)
-    local = _moment(seconds + offset_seconds, nanoseconds)
+    local = _naive_datetime(seconds + offset_seconds, nanoseconds)
     if local is None:
         return exact
     if zone is None:

@@ -16,11 +16,11 @@ export function Databases({ view }: { view: ClusterView }) {
   const leaders = leadersOf(electionsOf(view.members));
   const names = [...new Set(view.databases.filter((row) => row.type !== "composite").map((row) => row.name))];
   const rows = names.map((name) => {
-    const copies = view.databases.filter((row) => row.name === name);
-    const writer = copies.find((row) => row.writer);
+    const replicas = view.databases.filter((row) => row.name === name);
+    const writer = replicas.find((row) => row.writer);
     return {
       name,
-      status: [...new Set(copies.map((row) => row.currentStatus))].join(", "),
+      status: [...new Set(replicas.map((row) => row.currentStatus))].join(", "),
       leader: writer?.serverID ?? undefined,
       election: writer && leaders.get(name),
     };

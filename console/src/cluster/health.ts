@@ -163,7 +163,7 @@ function examineMember(member: Member): Finding[] {
   if ((flushTime(member, 0.99) ?? 0) > FLUSH_WARNING_MICROS) {
     warn(
       `The disk of node ${id} is slow: its p99 flush latency is above 100 ms.`,
-      "Each write waits for the disks of a majority. GraphStyle for other programs that use this disk.",
+      "Each write waits for the disks of a majority. Check for other programs that use this disk.",
     );
   }
   return findings;

@@ -35,7 +35,7 @@ export default function GraphView({ data }: { data: GraphData }) {
     const drawing = new Drawing(element.current as HTMLDivElement, data, state.look.value, inkFor(isDark.value), {
       onChoose: (item) => (state.chosen.value = item),
       onExpand: (node) => void expand(state, node),
-      onSettled: (elapsed) => element.current?.setAttribute("data-stands-after", duration(elapsed)),
+      onSettled: (elapsed) => element.current?.setAttribute("data-settled-after", duration(elapsed)),
     });
     state.drawing.value = drawing;
     void complete(state, data).catch((error: unknown) => (state.message.value = asProblem(error).message));

@@ -18,7 +18,7 @@ function Picture({ schema }: { schema: Schema }) {
     const drawing = new Drawing(element.current as HTMLDivElement, schema.picture, look, inkFor(isDark.value), {
       onChoose: () => undefined,
       onExpand: (node) => (location.hash = linkTo(`MATCH (n:${quoteName(node.labels[0] ?? "")}) RETURN n LIMIT 25`)),
-      onSettled: (elapsedMs) => element.current?.setAttribute("data-stands-after", String(elapsedMs)),
+      onSettled: (elapsedMs) => element.current?.setAttribute("data-settled-after", String(elapsedMs)),
     });
     return () => drawing.remove();
   }, [schema, isDark.value]);

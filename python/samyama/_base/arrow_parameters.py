@@ -97,7 +97,7 @@ def _as_table(arrow: Any, source: Any) -> Any:
             if column.dtype.name == "object":
                 kinds: dict[tuple[object, ...], str] = {}
                 for value in column.dropna():
-                    _note_kind(value, (name,), kinds)
+                    _record_kind(value, (name,), kinds)
         if frame.columns.empty:
             # pyarrow would drop the rows.
             return arrow.table({"": arrow.nulls(len(frame))}).select([])
@@ -122,7 +122,9 @@ def _with_index(frame: Any) -> Any:
     return frame.reset_index(missing) if missing else frame
 
 
-def _note_kind(value: Any, place: tuple[object, ...], kinds: dict[tuple[object, ...], str]) -> None:
+def _record_kind(
+    value: Any, place: tuple[object, ...], kinds: dict[tuple[object, ...], str]
+) -> None:
     """pyarrow converts each object to the type of the first one at its place, so all must be of one kind."""
     if hasattr(value, "dtype") and value.dtype.kind != "O":
         # All elements of a NumPy array have the same type.
@@ -132,11 +134,11 @@ def _note_kind(value: Any, place: tuple[object, ...], kinds: dict[tuple[object, 
     kind = type(value).__name__
     if isinstance(value, dict):
         for key, item in value.items():
-            _note_kind(item, (*place, key), kinds)
+            _record_kind(item, (*place, key), kinds)
     elif isinstance(value, list | tuple) or kind == "ndarray":
         kind = "list"
         for item in value:
-            _note_kind(item, (*place, None), kinds)
+            _record_kind(item, (*place, None), kinds)
     elif kind in ("int", "float"):
         kind = "number"
     elif isinstance(value, dt.time) and value.tzinfo is not None:

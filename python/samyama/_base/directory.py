@@ -111,7 +111,7 @@ def check_not_foreign(directory: Path) -> None:
     for folder in ("log", "snapshots", "groups"):
         if names := {path.name for path in directory.glob(f"{folder}/*")} - {"lost+found"}:
             raise OSError(
-                f"{directory} is no database, and has {folder}/{min(names)}: give a new or an empty directory"
+                f"{directory} is not a database, but contains {folder}/{min(names)}: specify a new or empty directory"
             )
 
 

@@ -142,7 +142,9 @@ def create(
         raise click.UsageError("--rescue requires --path")
     if logical or path is not None:
         if len(databases) > 1 or timeout_s is not None:
-            raise click.UsageError("a logical backup takes one --database and no --timeout-s")
+            raise click.UsageError(
+                "a logical backup takes one --database and does not support --timeout-s"
+            )
         logical_backup.write_file(uri, path, next(iter(databases), None), target, rescue=rescue)
         return
     from samyama._transfer.backup.cluster import create_backup

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence, Set
 from samyama._cypher import errors as e
 from samyama._cypher import plan
 from samyama._cypher.catalog import Catalog, decode
-from samyama._cypher.depth import with_room
+from samyama._cypher.depth import with_deep_recursion
 from samyama._cypher.errors import CypherError
 from samyama._cypher.parser import TOO_DEEP, parse
 from samyama._cypher.planner import plan_statement
@@ -48,7 +48,7 @@ def compile(
         return plan.encode(compile_plan(text, literals, known, registry, parameter_types))
 
     try:
-        return with_room(encoded)
+        return with_deep_recursion(encoded)
     except RecursionError:
         raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None
 
@@ -76,6 +76,6 @@ def compile_plan(
         return plan_statement(text, statement, known, spans, registry, analysis, without)
 
     try:
-        return with_room(compiled)
+        return with_deep_recursion(compiled)
     except RecursionError:
         raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None

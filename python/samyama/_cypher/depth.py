@@ -18,7 +18,7 @@ from contextlib import contextmanager
 from threading import Lock
 from typing import TypeVar
 
-__all__ = ["with_room"]
+__all__ = ["with_deep_recursion"]
 
 T = TypeVar("T")
 
@@ -33,7 +33,7 @@ _users = 0
 _usual = 0
 
 
-def with_room(work: Callable[[], T]) -> T:
+def with_deep_recursion(work: Callable[[], T]) -> T:
     """Runs ``work``. If it exceeds Python's usual recursion limit, runs it again with a higher one.
 
     Raises: RecursionError: the higher limit was not enough either.

@@ -188,7 +188,7 @@ def _unquote(text: str, piece: str, at: int) -> str:
     return name
 
 
-def _refuse(tokens: Tokens, _: str, start: int, __: int) -> None:
+def _reject(tokens: Tokens, _: str, start: int, __: int) -> None:
     raise _unreadable(tokens.text, start)
 
 
@@ -284,5 +284,5 @@ _READERS = {
     _PATTERN.groupindex["string"]: _add_string,
     _PATTERN.groupindex["parameter"]: _add_parameter,
     _PATTERN.groupindex["typeset"]: _add_typeset,
-    _PATTERN.groupindex["unreadable"]: _refuse,
+    _PATTERN.groupindex["unreadable"]: _reject,
 }

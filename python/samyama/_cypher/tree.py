@@ -29,14 +29,14 @@ _PLAIN = (
 )
 _SEQUENCES = (list, tuple)
 #: Fields that ``signature`` ignores, because they do not say what a node means.
-_PLACE = ("start", "end", "auto", "stripped")
+_POSITION_FIELDS = ("start", "end", "auto", "stripped")
 
 
 def _fields(kind: type) -> tuple[str, ...]:
     """Returns the fields that ``signature`` compares and ``transform`` visits."""
     if kind not in _FIELDS:
         declared: Iterable[str] = kind.__dataclass_fields__  # type: ignore[attr-defined]
-        _FIELDS[kind] = tuple(name for name in declared if name not in _PLACE)
+        _FIELDS[kind] = tuple(name for name in declared if name not in _POSITION_FIELDS)
     return _FIELDS[kind]
 
 

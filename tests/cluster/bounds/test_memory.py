@@ -142,7 +142,7 @@ def test_deleting_every_second_node_frees_capacity() -> None:
         full = fill()
         while connection.run(delete).value:
             pass
-        wait_until("room for most of what was deleted", lambda: fill() >= 1.4 * full, 30)
+        wait_until("free memory for most of what was deleted", lambda: fill() >= 1.4 * full, 30)
 
 
 def test_indexes_that_do_not_fit_are_rejected() -> None:

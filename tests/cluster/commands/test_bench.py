@@ -13,10 +13,10 @@ from benchmarks.partitions import (
     measure_partitions,
     seconds_on,
 )
+from benchmarks.release.baselines import BASELINES, echo_us, sqlite_read_us
 from benchmarks.release.disk import sync_floor
-from benchmarks.release.goals import FIGURES
+from benchmarks.release.goals import METRICS
 from benchmarks.release.suite import _evaluate
-from benchmarks.release.yardsticks import YARDSTICKS, echo_us, sqlite_read_us
 from click.testing import CliRunner
 
 import samyama
@@ -115,23 +115,23 @@ def test_an_invalid_load_is_rejected_with_a_message(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == [], "nothing is left behind"
 
 
-def test_a_ratio_is_the_time_of_one_operation_over_its_yardstick() -> None:
-    assert FIGURES["writes_64x1"].ratio(20_000, {"flush": 128, "echo": 8}) == 50 / (2 + 8)
-    assert FIGURES["write_p50_1x1"].ratio(0.6, {"flush": 100, "echo": 10}) == 600 / (100 + 20)
-    assert FIGURES["relationship_bytes"].ratio(38, {}) == 38
-    for figure in FIGURES.values():
-        assert figure.goal <= figure.floor
-        assert figure.yardstick.keys() <= YARDSTICKS.keys()
+def test_a_ratio_is_the_time_of_one_operation_over_its_baseline() -> None:
+    assert METRICS["writes_64x1"].ratio(20_000, {"flush": 128, "echo": 8}) == 50 / (2 + 8)
+    assert METRICS["write_p50_1x1"].ratio(0.6, {"flush": 100, "echo": 10}) == 600 / (100 + 20)
+    assert METRICS["relationship_bytes"].ratio(38, {}) == 38
+    for metric in METRICS.values():
+        assert metric.goal <= metric.floor
+        assert metric.baseline.keys() <= BASELINES.keys()
 
 
 def test_a_slower_program_misses_its_floor_and_a_slower_machine_does_not() -> None:
-    enough_per_s = 1.01 * 1e6 / (10 * FIGURES["reads_64x1"].floor)
+    enough_per_s = 1.01 * 1e6 / (10 * METRICS["reads_64x1"].floor)
     assert _evaluate("reads_64x1", enough_per_s, {"echo": 10}).reached
     assert not _evaluate("reads_64x1", enough_per_s * 0.98, {"echo": 10}).reached
     assert _evaluate("reads_64x1", enough_per_s / 4, {"echo": 40}).reached
     assert not _evaluate("reads_64x1", 0, {"echo": 10}).reached
 
 
-def test_yardsticks_are_in_microseconds() -> None:
+def test_baselines_are_in_microseconds() -> None:
     assert 0.1 < echo_us(rounds=200) < 10_000
     assert 0.1 < sqlite_read_us(100, "a name", rounds=200) < 10_000

@@ -34,7 +34,7 @@ def queries(console: Console) -> Iterator[str]:
     load.wait_for()
     yield "first"
     load.click()
-    page.locator("[data-stands-after]").wait_for()
+    page.locator("[data-settled-after]").wait_for()
     yield "graph"
     page.get_by_label("Find a node").fill("Ada")
     page.get_by_role("button", name="Ada Lovelace").click()
@@ -52,7 +52,7 @@ def queries(console: Console) -> Iterator[str]:
     page.get_by_text("on the disks of a majority").wait_for()
     yield "write"
     page.get_by_role("link", name="Schema").click()
-    page.locator("[data-stands-after]").wait_for()
+    page.locator("[data-settled-after]").wait_for()
     yield "schema"
 
 
@@ -78,7 +78,7 @@ def failures(console: Console, cluster: Cluster) -> Iterator[str]:
 def settle(page: Page) -> None:
     page.evaluate("scrollTo(0, 0)")
     page.evaluate(AFTER_FRAMES)
-    page.locator("div:has(> canvas):not([data-stands-after])").wait_for(state="detached")
+    page.locator("div:has(> canvas):not([data-settled-after])").wait_for(state="detached")
 
 
 def take(page: Page, name: str) -> None:

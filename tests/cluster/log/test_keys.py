@@ -15,7 +15,7 @@ from samyama._ops.inspect.keys import read_keyed
 def keyed(
     forward: ForwardKey | None = None,
     client: str | None = None,
-    answers: bytes = b"\x09",
+    results: bytes = b"\x09",
     stamp_ms: int = 7,
 ) -> Keyed:
     return Keyed(
@@ -23,7 +23,7 @@ def keyed(
         client,
         stamp_ms if client else 0,
         is_abandoned=False,
-        answers=answers,
+        results=results,
         table_bytes_max=2_000,
     )
 
@@ -37,23 +37,23 @@ def forward(
 def test_keys_resolved_by_the_forwarding_node_are_evicted() -> None:
     table = KeyTable()
     for sequence in range(1, 6):
-        table.note(keyed(forward(sequence)), sequence, sequence)
-    table.note(keyed(forward(7, resolved_below=5)), 7, 7)
-    assert list(table.forwarding[2].kept) == [5, 7]
-    table.note(keyed(forward(3)), 8, 8)
-    assert list(table.forwarding[2].kept) == [5, 7], "it was resolved"
-    table.note(keyed(forward(0, incarnation=2)), 9, 9)
-    assert list(table.forwarding[2].kept) == [0], "another process of that node"
-    table.note(keyed(forward(8)), 10, 10)
+        table.record(keyed(forward(sequence)), sequence, sequence)
+    table.record(keyed(forward(7, resolved_below=5)), 7, 7)
+    assert list(table.forwarding[2].entries) == [5, 7]
+    table.record(keyed(forward(3)), 8, 8)
+    assert list(table.forwarding[2].entries) == [5, 7], "it was resolved"
+    table.record(keyed(forward(0, incarnation=2)), 9, 9)
+    assert list(table.forwarding[2].entries) == [0], "another process of that node"
+    table.record(keyed(forward(8)), 10, 10)
     assert table.forward_keys == 1, "the old process is gone"
 
 
 def test_the_first_transaction_with_a_key_wins() -> None:
     table = KeyTable()
-    table.note(keyed(forward(1), "k"), 10, 20)
-    table.note(keyed(forward(1), "k"), 11, 21)
+    table.record(keyed(forward(1), "k"), 10, 20)
+    table.record(keyed(forward(1), "k"), 11, 21)
     assert table.clients["k"].transaction.index == 10
-    assert table.forwarding[2].kept[1].index == 10
+    assert table.forwarding[2].entries[1].index == 10
 
 
 def test_the_oldest_keys_are_evicted_first(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -62,25 +62,25 @@ def test_the_oldest_keys_are_evicted_first(monkeypatch: pytest.MonkeyPatch) -> N
     monkeypatch.setattr(bounds, "FORWARDING_NODES_MAX", 2)
     table = KeyTable()
     for number in range(5):
-        table.note(
+        table.record(
             keyed(forward(number), f"k{number}", stamp_ms=number * bounds.CLIENT_KEY_AGE_MS_MIN),
             number,
             number,
         )
     assert list(table.clients) == ["k2", "k3", "k4"]
-    assert list(table.forwarding[2].kept) == [2, 3, 4]
+    assert list(table.forwarding[2].entries) == [2, 3, 4]
     assert table.forwarding[2].resolved_below == 2
-    table.note(keyed(forward(0, node=3)), 6, 6)
-    table.note(keyed(forward(0, node=4)), 7, 7)
+    table.record(keyed(forward(0, node=3)), 6, 6)
+    table.record(keyed(forward(0, node=4)), 7, 7)
     assert sorted(table.forwarding) == [3, 4], "node 2 has been silent for longest"
 
 
 def test_stored_results_count_toward_the_limit() -> None:
     table = KeyTable()
-    table.note(keyed(client="a", answers=bytes(1_600)), 1, 1)
-    table.note(keyed(client="b", answers=bytes(200)), 2, 2)
+    table.record(keyed(client="a", results=bytes(1_600)), 1, 1)
+    table.record(keyed(client="b", results=bytes(200)), 2, 2)
     assert list(table.clients) == ["a", "b"], "no key is evicted early"
-    table.note(keyed(client="c", answers=b"", stamp_ms=7 + bounds.CLIENT_KEY_AGE_MS_MIN), 3, 3)
+    table.record(keyed(client="c", results=b"", stamp_ms=7 + bounds.CLIENT_KEY_AGE_MS_MIN), 3, 3)
     assert list(table.clients) == ["b", "c"]
     assert table.client_bytes == 2 * (128 + 1) + 200
 
@@ -91,7 +91,7 @@ def test_truncated_or_oversized_keys_are_corruption() -> None:
     )
     whole = read_keyed(Cursor(raw, "here"))
     assert whole == Keyed(
-        ForwardKey(2, 1, 5, 4), "ä", 7, is_abandoned=False, answers=b"abc", table_bytes_max=2_000
+        ForwardKey(2, 1, 5, 4), "ä", 7, is_abandoned=False, results=b"abc", table_bytes_max=2_000
     )
     for wrong in (
         *(raw[:length] for length in range(len(raw))),

@@ -158,7 +158,7 @@ def test_the_installed_server_serves_a_driver_and_stops(programs: Path, tmp_path
 
 @pytest.mark.skipif(
     shutil.which("dpkg-deb") is None or not Path(SYSTEM_PYTHON).exists(),
-    reason="this is no Debian system",
+    reason="this is not a Debian system",
 )
 def test_the_debian_package_contains_a_program_that_runs(wheel: Path, tmp_path: Path) -> None:
     builder = ROOT / "deploy/debian/build.py"

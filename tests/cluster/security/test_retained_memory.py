@@ -179,7 +179,9 @@ def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
             with connect(node) as administrator:
                 rewrite_beside(administrator, 2)
                 administrator.commit()
-            wait_until("room", lambda: memory_bytes(node.pid, "VmRSS") < limit_bytes * 0.8, 120)
+            wait_until(
+                "free memory", lambda: memory_bytes(node.pid, "VmRSS") < limit_bytes * 0.8, 120
+            )
             with connect(node, "rewriter") as reader:
                 rewrite_beside(reader, 3)
                 wait_until(
@@ -217,7 +219,7 @@ def test_the_leader_needs_as_much_for_a_repeated_value_as_a_follower() -> None:
                 # A follower would need 160 MB for this.
                 [writer.run(statement, {"value": value}, db=f"db{number}") for _ in range(80)]
             administer(node, f"DROP DATABASE db{number} WAIT")
-            wait_until("room", lambda: memory_bytes(node.pid, "VmRSS") < 140 << 20, 120)
+            wait_until("free memory", lambda: memory_bytes(node.pid, "VmRSS") < 140 << 20, 120)
 
 
 def test_a_small_node_has_no_huge_pages(node: Node) -> None:

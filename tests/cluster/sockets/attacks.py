@@ -267,25 +267,25 @@ def conversation() -> list[bytes]:
 
 def mutated(seed: int, count: int) -> Iterator[bytes]:
     """Conversations with some bytes flipped, removed, repeated or moved."""
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     for _ in range(count):
         pieces = [bytearray(piece) for piece in conversation()]
-        for _ in range(chance.randint(1, 4)):
-            piece = chance.choice(pieces)
-            place = chance.randrange(len(piece)) if piece else 0
-            match chance.randrange(6):
+        for _ in range(rng.randint(1, 4)):
+            piece = rng.choice(pieces)
+            place = rng.randrange(len(piece)) if piece else 0
+            match rng.randrange(6):
                 case 0 if piece:
-                    piece[place] ^= 1 << chance.randrange(8)
+                    piece[place] ^= 1 << rng.randrange(8)
                 case 1 if piece:
-                    piece[place] = chance.choice(
+                    piece[place] = rng.choice(
                         (0x00, 0x7F, 0x80, 0xB1, 0xC0, 0xCB, 0xD6, 0xDA, 0xFF)
                     )
                 case 2:
                     del piece[place:]
                 case 3:
-                    piece[place:place] = chance.randbytes(chance.randint(1, 8))
+                    piece[place:place] = rng.randbytes(rng.randint(1, 8))
                 case 4:
-                    chance.shuffle(pieces)
+                    rng.shuffle(pieces)
                 case _:
                     pieces.append(bytearray(piece))
         yield b"".join(pieces)

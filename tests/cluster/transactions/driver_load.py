@@ -97,12 +97,12 @@ class _Load:
         ]
 
     def _run(self, number: int) -> None:
-        chance = random.Random(f"{self.load.seed}/{number}")
+        rng = random.Random(f"{self.load.seed}/{number}")
         tied = self.drivers[1 + number // 2 % (len(self.drivers) - 1)]
         driver = self.drivers[0] if number % 2 else tied
         if self.load.kind == "merge":
             keys = list(range(self.load.keys))
-            chance.shuffle(keys)
+            rng.shuffle(keys)
         else:
             keys = [0] * self.load.calls
         for key in keys:

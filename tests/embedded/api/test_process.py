@@ -222,6 +222,6 @@ def test_a_directory_with_unrelated_files_is_rejected_untouched(
     monkeypatch.setenv("HOME", str(tmp_path))
     (folder := tmp_path / "snapshots").mkdir()
     (folder / "a.tmp").touch()
-    with pytest.raises(OSError, match="is no database, and has snapshots/a"):
+    with pytest.raises(OSError, match="is not a database, but contains snapshots/a"):
         samyama.open("~")
     assert sorted(tmp_path.rglob("*")) == [folder, folder / "a.tmp"]

@@ -217,10 +217,10 @@ def test_https_requires_a_trusted_certificate(
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "known.pem"))
     with (
         web(tls_of(known, "127.0.0.1")) as good,
-        web(tls_of(trustme.CA(), "127.0.0.1")) as stranger,
+        web(tls_of(trustme.CA(), "127.0.0.1")) as untrusted,
         web(tls_of(known, "example.org")) as another,
     ):
-        allowed = [server.url("/data/") for server in (good, stranger, another)]
+        allowed = [server.url("/data/") for server in (good, untrusted, another)]
         with (
             Cluster(1, settings={"load": {"csv_web_allowed": allowed}}) as cluster,
             cluster.driver() as driver,
@@ -228,7 +228,7 @@ def test_https_requires_a_trusted_certificate(
             query = "LOAD CSV WITH HEADERS FROM $url AS row RETURN row.name"
             records = driver.execute_query(query, url=good.url("/data/people.csv")).records
             assert [record[0] for record in records] == ["Ada", "Bob"]
-            for server, why in ((stranger, "UnknownIssuer"), (another, "not valid for name")):
+            for server, why in ((untrusted, "UnknownIssuer"), (another, "not valid for name")):
                 with pytest.raises(neo4j.exceptions.ClientError) as caught:
                     driver.execute_query(query, url=server.url("/data/people.csv"))
                 assert caught.value.code == FAILED

@@ -48,7 +48,7 @@ def test_check_accepts_warns_and_rejects(tmp_path: Path) -> None:
     assert "node.id: Expected `int`, got `str` (set by SAMYAMA_NODE__ID)" in wrong.stderr
 
 
-def test_check_rejects_what_the_server_would_refuse(tmp_path: Path) -> None:
+def test_check_rejects_what_the_server_would_reject(tmp_path: Path) -> None:
     file = tmp_path / "procedures.toml"
     checked = samyama("config", "check", cwd=tmp_path, SAMYAMA_PROCEDURES__FILE=str(file))
     assert checked.returncode == 2

@@ -1,4 +1,4 @@
-"""The Neo4j comparison chart and the quoted figures match the benchmark results."""
+"""The Neo4j comparison chart and the quoted measurements match the benchmark results."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from benchmarks.against_neo4j import chart
-from benchmarks.against_neo4j.measure import Figures
+from benchmarks.against_neo4j.measure import Measurements
 from tests.support.paths import ROOT
 
 RUNS = chart.read_runs(chart.PAGE.read_text("utf-8"))
@@ -16,7 +16,7 @@ RUNS = chart.read_runs(chart.PAGE.read_text("utf-8"))
 
 def report(relationships: int, **ratios: float | None) -> dict[str, Any]:
     results = [
-        asdict(Figures(name, elapsed_ms={"samyama": 1, "neo4j": ratio or 0}, ratio=ratio))
+        asdict(Measurements(name, elapsed_ms={"samyama": 1, "neo4j": ratio or 0}, ratio=ratio))
         for name, ratio in ratios.items()
     ]
     return {"relationships": relationships, "results": results}

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from tests.support.paths import ROOT
-from tools import figures, modules, structure
+from tools import metrics, modules, structure
 
 
 def _below(arrows: dict[str, list[str]], crate: str) -> set[str]:
@@ -55,7 +55,7 @@ def test_a_cycle_is_found_however_it_is_written(line: str) -> None:
 
 
 def test_no_name_is_shared_by_three_rust_types() -> None:
-    assert not figures.shared_names(figures.product(structure.read_files()), ".rs")
+    assert not metrics.shared_names(metrics.product(structure.read_files()), ".rs")
 
 
 def test_referenced_rust_files_exist() -> None:

@@ -141,7 +141,7 @@ def _trace_write(demo: Demo, query: str) -> bool:
     )
     if (trace := complete()) is None:
         return False
-    stations = [
+    stages = [
         (
             0,
             f"node {leader.id} (leader) appends it to its log: index {trace['index']}, term {trace['term']}",
@@ -154,9 +154,9 @@ def _trace_write(demo: Demo, query: str) -> bool:
         (trace["committed_us"], "committed: a majority has it on disk"),
         (trace["applied_us"], "applied to the graph; the client gets its response"),
     ]
-    table = Table("µs", "Station")
-    for us, station in sorted(stations, key=lambda pair: pair[0]):
-        table.add_row(f"{us:>7,}", station)
+    table = Table("µs", "Stage")
+    for us, stage in sorted(stages, key=lambda pair: pair[0]):
+        table.add_row(f"{us:>7,}", stage)
     demo.console.print(table)
     demo.say(f"New node: {record['id']}. The driver had its response after {took_ms:.1f} ms.")
     majority = sorted([trace["flushed_us"], *trace["followers_us"].values()])[
@@ -207,25 +207,25 @@ def killed_leader(demo: Demo) -> None:
     with Writers(demo.driver) as writers:
         writers.wait_for(TICKS_BEFORE)
         pid = old.pid
-        moment = time.monotonic()
+        started = time.monotonic()
         old.kill()
         demo.say(f"[red]kill -9 {pid}[/red]: node {old.id}, the leader, while 4 clients write")
         new = cluster.wait_for_leader(other_than=old.id)
-        elected_ms = 1000 * (time.monotonic() - moment)
+        elected_ms = 1000 * (time.monotonic() - started)
         writers.wait_for(TICKS_AFTER)
-    gap_ms = writers.gap_ms(moment)
+    gap_ms = writers.gap_ms(started)
     demo.acknowledged = set(writers.acknowledged)
     check(not writers.failed, f"clients saw failures: {writers.failed[:3]}")
     demo.say(f"Node {new.id} leads in term {new.status().term}, seen after {elected_ms:.0f} ms.")
     demo.say(
         f"[bold]{gap_ms:.0f} ms[/bold] between the last acknowledgement before and the first after."
     )
-    missing, doubled = compare(demo)
+    missing, duplicated = compare(demo)
     demo.say(
         f"Commits with an unknown outcome, retried with their idempotency key: {writers.unknown}."
     )
     demo.say(
-        f"{len(demo.acknowledged)} writes were acknowledged; missing now: {missing}, doubled: {doubled}."
+        f"{len(demo.acknowledged)} writes were acknowledged; missing now: {missing}, duplicated: {duplicated}."
     )
     demo.facts.append(
         ("kill -9 of the leader under load", f"{gap_ms:.0f} ms of downtime, no write lost")
@@ -235,10 +235,10 @@ def killed_leader(demo: Demo) -> None:
 def compare(demo: Demo) -> tuple[int, int]:
     """Count acknowledged writes that are missing and writes that were done twice; check that there are none."""
     found = [record["id"] for record in demo.run("MATCH (t:Tick) RETURN t.id AS id")]
-    missing, doubled = len(demo.acknowledged - set(found)), len(found) - len(set(found))
+    missing, duplicated = len(demo.acknowledged - set(found)), len(found) - len(set(found))
     check(missing == 0, f"{missing} acknowledged writes were lost")
-    check(doubled == 0, f"{doubled} writes were applied twice")
-    return missing, doubled
+    check(duplicated == 0, f"{duplicated} writes were applied twice")
+    return missing, duplicated
 
 
 def restart_killed_node(demo: Demo) -> None:

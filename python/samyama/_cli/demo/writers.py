@@ -100,10 +100,10 @@ class Writers:
         Acknowledgements after :meth:`stop` are ignored: the threads end one by one then, and the
         pauses grow.
         """
-        moments = sorted(at for at in self.acknowledged.values() if at <= self._stopped_at)
+        timestamps = sorted(at for at in self.acknowledged.values() if at <= self._stopped_at)
         gaps = [
             later - earlier
-            for earlier, later in itertools.pairwise(moments)
+            for earlier, later in itertools.pairwise(timestamps)
             if earlier <= around + 1.0 and later >= around
         ]
         return 1000 * max(gaps, default=0.0)

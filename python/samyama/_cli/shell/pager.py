@@ -31,7 +31,7 @@ class Screen(io.TextIOBase):
 
     def __init__(self, out: IO[str], height: int) -> None:
         self._out = out
-        self._room = height
+        self._lines_left = height
         self._held: list[str] = []
         self._command = _command()
         self._pager: subprocess.Popen[str] | None = None
@@ -44,8 +44,8 @@ class Screen(io.TextIOBase):
         """Write text. Raises: PagerClosed: the user has closed the pager."""
         if self._pager is None:
             self._held.append(text)
-            self._room -= text.count("\n")
-            if self._room <= 0 and self._command:
+            self._lines_left -= text.count("\n")
+            if self._lines_left <= 0 and self._command:
                 self._begin_paging(self._command)
         else:
             self._send(text)

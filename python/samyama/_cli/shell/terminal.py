@@ -64,10 +64,10 @@ def run_terminal(shell: Shell) -> None:
             shell.warn("cancelled")
             splitter.drop()
         except ExitShell:
-            lines.remember(entry)
+            lines.add_history(entry)
             return
         if not splitter.pending:
-            lines.remember(entry)
+            lines.add_history(entry)
             entry = ""
 
 
@@ -124,7 +124,7 @@ class _Lines:
             with suppress(OSError):
                 self._readline.write_history_file(self._file)
 
-    def remember(self, entry: str) -> None:
+    def add_history(self, entry: str) -> None:
         """Add an entry to the history, and save it unless it may contain a password."""
         if self._readline is None or not entry.strip():
             return

@@ -107,7 +107,7 @@ def _any_of(whens: list[_When], subject: str) -> ast.Expr:
 def _all_reduce(reduce: ast.Reduce, predicate: ast.Expr, state: str) -> ast.Expr:
     """Returns the reduce() for ``allReduce(a = initial, x IN list | body, predicate)``.
 
-    The variable ``state`` is the pair of ``a`` and the answer so far. No step is computed after the first false one.
+    The variable ``state`` is the pair of ``a`` and the result so far. No step is computed after the first false one.
     """
     at, name = reduce.start, reduce.accumulator
 
@@ -121,8 +121,8 @@ def _all_reduce(reduce: ast.Reduce, predicate: ast.Expr, state: str) -> ast.Expr
             ast.ListComprehension(at, at, name, ast.ListLiteral(at, at, [value]), None, body), 0
         )
 
-    answer = ast.Binary(at, at, "AND", item(None, 1), predicate)
-    pair = ast.ListLiteral(at, at, [ast.Variable(at, at, name), answer])
+    result = ast.Binary(at, at, "AND", item(None, 1), predicate)
+    pair = ast.ListLiteral(at, at, [ast.Variable(at, at, name), result])
     step = with_accumulator(with_accumulator(item(None, 0), reduce.body), pair)
     has_failed = ast.Unary(at, at, "NOT", item(None, 1))
     body = ast.Case(at, at, None, [has_failed], [ast.Variable(at, at, state)], step)
@@ -360,7 +360,7 @@ class Atoms(Patterns, Types):
             try:
                 where = self.expression()
                 ends = self.is_op("|") or (self.is_op("]") and not is_pattern)
-                if ends and not self._names_behind_bar(variable, place):
+                if ends and not self._is_used_after_bar(variable, place):
                     return where
             except CypherError:
                 if not self.joining_bars:
@@ -370,7 +370,7 @@ class Atoms(Patterns, Types):
             # The last joining bar cannot join, because the text after it would be wrong.
             self.ending_bars.add(self.joining_bars[-1])
 
-    def _names_behind_bar(self, variable: str | None, place: int) -> bool:
+    def _is_used_after_bar(self, variable: str | None, place: int) -> bool:
         """Returns whether the variable follows the last joining bar.
 
         A bar inside brackets of the condition cannot end the WHERE, so the result is false for it.

@@ -147,11 +147,11 @@ class Clauses(Matching):
                 items = self._items()
         else:
             items = self._items()
-        order, skip, limit = self.ordered_and_cut()
+        order, skip, limit = self.order_skip_limit()
         where = self.expression() if not is_return and self.accept_word("WHERE") else None
         return ast.Projection(0, 0, is_return, distinct, star, items, order, skip, limit, where)
 
-    def ordered_and_cut(self) -> tuple[list[ast.SortItem], ast.Expr | None, ast.Expr | None]:
+    def order_skip_limit(self) -> tuple[list[ast.SortItem], ast.Expr | None, ast.Expr | None]:
         """Parses ``ORDER BY``, ``SKIP`` and ``LIMIT``, each of which may be missing."""
         order: list[ast.SortItem] = []
         if self.accept_word("ORDER"):
@@ -165,7 +165,7 @@ class Clauses(Matching):
 
     def _cut(self) -> ast.Clause:
         """Parses ORDER BY, SKIP and LIMIT between other clauses. ``LIMIT 1`` means ``WITH * LIMIT 1``."""
-        order, skip, limit = self.ordered_and_cut()
+        order, skip, limit = self.order_skip_limit()
         return ast.Projection(0, 0, False, False, True, [], order, skip, limit, None)
 
     def _items(self) -> list[ast.Item]:

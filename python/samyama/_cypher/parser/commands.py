@@ -8,7 +8,7 @@ from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.lexer import EOF, PARAMETER
 from samyama._cypher.parser.databases import Databases
-from samyama._cypher.procedures.shown import KINDS, SHOWN, thing_of
+from samyama._cypher.procedures.shown import KINDS, SHOWN, show_target
 
 __all__ = ["Commands"]
 
@@ -28,7 +28,7 @@ class Commands(Databases):
                 return self._create_constraint()
         if self.is_word("DROP") and (self.is_word("INDEX", 1) or self.is_word("CONSTRAINT", 1)):
             return self._drop()
-        self._refuse_servers()
+        self._reject_server_commands()
         command = self.database_command() or self.account_command()
         if command is not None:
             return command
@@ -39,7 +39,7 @@ class Commands(Databases):
             return self._terminate()
         return None
 
-    def _refuse_servers(self) -> None:
+    def _reject_server_commands(self) -> None:
         """Rejects Neo4j's commands about servers."""
         word = self.uppers[self.at]
         is_about = word in ("DROP", "ALTER", "ENABLE", "RENAME") and self.is_word("SERVER", 1)
@@ -278,7 +278,7 @@ class Commands(Databases):
         start = self.start()
         self.at += 1
         words: list[str] = []
-        while (thing := thing_of(self.uppers[self.at])) is None:
+        while (thing := show_target(self.uppers[self.at])) is None:
             if not self.is_name() or self.uppers[self.at] in ("YIELD", "WHERE", "RETURN"):
                 things = "aliases, constraints, databases, functions, indexes, privileges, procedures, roles"
                 message = (
@@ -355,5 +355,5 @@ class Commands(Databases):
         if not any(self.is_word(word) for word in ("ORDER", "SKIP", "OFFSET", "LIMIT")):
             return []
         start = self.start()
-        order, skip, limit = self.ordered_and_cut()
+        order, skip, limit = self.order_skip_limit()
         return [ast.Projection(start, self.end(), False, False, True, [], order, skip, limit, None)]

@@ -112,7 +112,7 @@ class Matching(Expressions):
         def one(subject: ast.Expr, operator: str, operand: ast.Expr) -> ast.SearchCondition:
             key = _key_of(subject, variable)
             if key is None:
-                self._refuse_condition(variable, condition)
+                self._reject_condition(variable, condition)
             return ast.SearchCondition(condition.start, condition.end, key, operator, operand)
 
         def truth(value: bool) -> ast.Expr:
@@ -136,7 +136,7 @@ class Matching(Expressions):
             case _:
                 yield one(condition, "eq", truth(True))
 
-    def _refuse_condition(self, variable: str, condition: ast.Expr) -> NoReturn:
+    def _reject_condition(self, variable: str, condition: ast.Expr) -> NoReturn:
         message = (
             f"Inside SEARCH, WHERE can only compare properties of `{variable}` with values, joined by AND;"
             " write other conditions after it"

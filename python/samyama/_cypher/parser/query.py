@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
-from samyama._cypher.depth import with_room
+from samyama._cypher.depth import with_deep_recursion
 from samyama._cypher.errors import CypherError
 from samyama._cypher.lexer import EOF, FLOAT, INTEGER, QUOTED, tokenize
 from samyama._cypher.parser.commands import Commands
@@ -277,7 +277,7 @@ def parse(text: str, literals: Sequence[tuple[int, int]] = ()) -> ast.Statement:
         assert all(ends.get(start) == end for start, end in literals), "only tokens are stripped"
     numbers = {start: number for number, (start, _) in enumerate(literals)}
     try:
-        return with_room(lambda: Parser(tokens, numbers).statement())
+        return with_deep_recursion(lambda: Parser(tokens, numbers).statement())
     except RecursionError:
         # The caller's own calls count too, so Python's limit can be reached before the parser's.
         raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None

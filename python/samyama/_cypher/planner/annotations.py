@@ -122,7 +122,7 @@ def _fan_out(walk: p.Expand | p.VarLengthExpand, catalog: Catalog, label: str | 
     return degree / max(1, catalog.nodes) if walk.into else degree
 
 
-def _sought(seek: p.NodeIndexSeek | p.RelationshipIndexSeek, catalog: Catalog) -> float:
+def _seek_rows(seek: p.NodeIndexSeek | p.RelationshipIndexSeek, catalog: Catalog) -> float:
     """Returns the estimated number of rows for each input row of an index seek."""
     entity, name = (
         ("node", seek.label) if isinstance(seek, p.NodeIndexSeek) else ("relationship", seek.type)
@@ -182,8 +182,8 @@ def _rows_scanned(operator: p.RelationshipScan, before: float, _: float, catalog
 _ROWS: dict[type, Callable[[Any, float, float, Catalog], float]] = {
     p.AllNodesScan: lambda _, before, __, catalog: before * catalog.nodes,
     p.NodeByLabelScan: lambda o, before, _, catalog: before * catalog.labels.get(o.label, 0),
-    p.NodeIndexSeek: lambda o, before, _, catalog: before * _sought(o, catalog),
-    p.RelationshipIndexSeek: lambda o, before, _, catalog: before * _sought(o, catalog),
+    p.NodeIndexSeek: lambda o, before, _, catalog: before * _seek_rows(o, catalog),
+    p.RelationshipIndexSeek: lambda o, before, _, catalog: before * _seek_rows(o, catalog),
     p.RelationshipScan: _rows_scanned,
     p.Filter: lambda o, before, _, catalog: before * _share(o.predicate, catalog),
     p.Aggregation: lambda o, before, *_: max(1.0, before * GROUPS_SHARE) if o.keys else 1.0,

@@ -115,7 +115,7 @@ class _Stages:
         part.run(clauses)
         return part
 
-    def _passing_on(self, part: Part, used: set[str]) -> p.Plan:
+    def _plan_returning(self, part: Part, used: set[str]) -> p.Plan:
         """Returns the plan that returns those of its variables that are used later."""
         if not (names := sorted(used & set(part.names))):
             # A row needs at least one column, so that it can be passed on.
@@ -128,16 +128,16 @@ class _Stages:
         columns: list[Column] = [(name, part.names[name], None) for name in names]
         return _plan(part.context, part.source, columns, "rw" if part.context.writes else "r")
 
-    def _add_alone(self, plan: p.Plan) -> None:
+    def _add_unbatched(self, plan: p.Plan) -> None:
         self.found.append(p.Batched(plan, None, p.Literal(1), "fail", status=False))
 
     def add_whole(self, clauses: list[ast.Clause], used: set[str]) -> None:
-        self._add_alone(self._passing_on(self._planned(clauses), used))
+        self._add_unbatched(self._plan_returning(self._planned(clauses), used))
 
     def add_committing_call(self, call: ast.ProcedureCall, yielded: set[str]) -> None:
         """Adds the call, and then its WHERE, which has to see what the call has committed."""
         bare = replace(call, where=None, optional=False)
-        self._add_alone(self._passing_on(self._planned([bare], bare), yielded))
+        self._add_unbatched(self._plan_returning(self._planned([bare], bare), yielded))
         if call.where is None and not call.optional:
             return
         part = self._planned([])
@@ -147,11 +147,11 @@ class _Stages:
         if call.optional:
             slots = list(part.names.values())
             part.source = p.OptionalApply(input=p.Argument(), right=part.source, slots=slots)
-        self._add_alone(self._passing_on(part, yielded))
+        self._add_unbatched(self._plan_returning(part, yielded))
 
     def add_batches(self, before: list[ast.Clause], call: ast.CallSubquery, used: set[str]) -> None:
         assert call.batches is not None, "checked by the caller"
-        outer = self._passing_on(self._planned(before), used)
+        outer = self._plan_returning(self._planned(before), used)
         inner, names = _inner(self.context, self.names or [], call)
         status, rows = call.batches.report, _rows(self.context, call.batches)
         self.names = names if status is None else [*names, status]
@@ -165,7 +165,7 @@ class _Stages:
         """Adds the clauses with which the statement ends, and returns its columns."""
         part = self._planned(clauses)
         columns = part.columns if isinstance(clauses[-1], ast.Projection) else []
-        self._add_alone(_plan(part.context, part.source, columns, "rw" if columns else "w"))
+        self._add_unbatched(_plan(part.context, part.source, columns, "rw" if columns else "w"))
         self.names = [name for name, _, _ in columns]
         return columns
 

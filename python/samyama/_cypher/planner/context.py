@@ -55,7 +55,7 @@ class Context:
         #: Some clause writes, perhaps one that is not planned yet. It is only set on a composite database.
         self.statement_writes = False
         #: The statement calls a function that gives a new value for every row, such as rand().
-        self.draws = False
+        self.has_volatile_call = False
         #: The statement reads a file or calls a procedure, so it must not read ahead or run twice.
         self.calls_out = False
         self.calls_user_function = False

@@ -59,14 +59,14 @@ class Estimates:
         single = [(min(q.needs), q.expression) for q in graph.predicates if len(q.needs) == 1]
         for slot, expression in single:
             if (label := label_of(expression, slot)) is not None:
-                self._note_label(slot, label)
+                self._record_label(slot, label)
         if len(graph.relationships) > 1:
             self._infer_labels(graph.relationships)
         for slot, expression in single:
             if label_of(expression, slot) is None:
                 self.shares[slot] = self.shares.get(slot, 1.0) * self._share(slot, expression)
 
-    def _note_label(self, slot: int, label: str) -> None:
+    def _record_label(self, slot: int, label: str) -> None:
         """Keeps the rarest label of a node, because it gives the best estimate."""
         known, counts = self.labels.get(slot), self.catalog.labels
         if known is None or counts.get(label, 0) < counts.get(known, 0):
@@ -81,7 +81,7 @@ class Estimates:
             for end in {rel.left, rel.right} - labelled:
                 for label in self.catalog.patterns:
                     if self._share_of_ends(rel, end, label) == 1.0:
-                        self._note_label(end, label)
+                        self._record_label(end, label)
 
     def _share(self, slot: int, expression: p.Expression) -> float:
         """Returns a predicate's selectivity. For an equality, index statistics are used if available."""
@@ -104,7 +104,9 @@ class Estimates:
         degree = self._degree(relationship, self.labels.get(start), is_left)
         if relationship.length is None:
             return degree
-        return path_rows(*relationship.length, degree, self._onward(relationship, is_left))
+        return path_rows(
+            *relationship.length, degree, self._intermediate_fan_out(relationship, is_left)
+        )
 
     def _degree(self, relationship: Relationship, label: str | None, is_left: bool) -> float:
         """Returns the number of relationships of a node with this label, as seen from the start of a step."""
@@ -115,7 +117,7 @@ class Estimates:
         both = 2 if relationship.direction == "both" else 1
         return self._total(types) * both / max(1, catalog.nodes)
 
-    def _onward(self, relationship: Relationship, is_left: bool) -> float:
+    def _intermediate_fan_out(self, relationship: Relationship, is_left: bool) -> float:
         """Returns the estimated fan-out at the intermediate nodes of a path.
 
         Nodes in the middle of a path can have other labels than those at its ends. In a tree of

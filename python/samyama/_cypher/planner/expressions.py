@@ -19,7 +19,7 @@ from samyama._cypher.semantic.signatures import (
     BY_NAME,
     CSV_POSITION,
     DEFINED,
-    NEW_FOR_EACH_ROW,
+    VOLATILE_FUNCTIONS,
     Argument,
     Function,
     function_of,
@@ -235,8 +235,8 @@ class Lowering:
             return self._user_function(node, function_of(declared))
         if name.startswith(OWN_FUNCTIONS) and not self.is_body:
             self.context.require("execute_function", name=BY_NAME[name].name)
-        if name in NEW_FOR_EACH_ROW:
-            self.context.draws = True
+        if name in VOLATILE_FUNCTIONS:
+            self.context.has_volatile_call = True
         if name in DEFINED:
             return self._expanded(node, DEFINED[name])
         if is_aggregate(node):

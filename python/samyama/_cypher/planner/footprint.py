@@ -45,15 +45,15 @@ _WALKS = (
 )
 
 
-def _add(one: Names, other: Names) -> Names:
-    return None if one is None or other is None else one | other
+def _add(first: Names, other: Names) -> Names:
+    return None if first is None or other is None else first | other
 
 
-def _meet(one: Names, other: Names) -> bool:
+def _overlap(first: Names, other: Names) -> bool:
     """Returns whether both can contain the same name. An empty set contains no name, even if the other side is any."""
-    if one is None:
+    if first is None:
         return other is None or bool(other)
-    return bool(one) if other is None else bool(one & other)
+    return bool(first) if other is None else bool(first & other)
 
 
 @dataclass(slots=True)
@@ -99,36 +99,36 @@ class Footprint:
         return self.everything or any(names is None or names for names in writes)
 
 
-def conflict(one: Footprint, other: Footprint) -> bool:
+def conflict(first: Footprint, other: Footprint) -> bool:
     """Returns whether the result can depend on how the rows of the two sides are interleaved.
 
     If so, all rows must pass one side before the other begins. Two clauses that create do not conflict, nor does one
     that creates with one that sets properties. What is created is new for every row, so no other row can see it.
     """
-    if (one.everything and _touches(other)) or (other.everything and _touches(one)):
+    if (first.everything and _touches(other)) or (other.everything and _touches(first)):
         return True
     return (
-        _sees(one, other)
-        or _sees(other, one)
-        or _meet(one.written, other.written)
-        or _meet(one.labelled, other.labelled)
+        _sees(first, other)
+        or _sees(other, first)
+        or _overlap(first.written, other.written)
+        or _overlap(first.labelled, other.labelled)
     )
 
 
-def _touches(one: Footprint) -> bool:
+def _touches(footprint: Footprint) -> bool:
     """Returns whether the footprint reads or writes anything."""
-    reads = (one.scanned, one.tested, one.walked, one.read)
-    return one.writes or any(names is None or names for names in reads)
+    reads = (footprint.scanned, footprint.tested, footprint.walked, footprint.read)
+    return footprint.writes or any(names is None or names for names in reads)
 
 
 def _sees(reader: Footprint, writer: Footprint) -> bool:
     """Returns whether the reader can find something that the writer changes."""
     return (
-        _meet(reader.scanned, writer.created)
-        or _meet(reader.scanned, writer.labelled)
-        or _meet(reader.tested, writer.labelled)
-        or _meet(reader.walked, writer.related)
-        or _meet(reader.read, writer.written)
+        _overlap(reader.scanned, writer.created)
+        or _overlap(reader.scanned, writer.labelled)
+        or _overlap(reader.tested, writer.labelled)
+        or _overlap(reader.walked, writer.related)
+        or _overlap(reader.read, writer.written)
     )
 
 
@@ -165,9 +165,9 @@ def _visit_own(node: Any, found: Footprint) -> None:
     kind = type(node)
     if kind in _LEAVES:
         return
-    note = _NOTES.get(kind)
-    if note is not None:
-        note(node, found)
+    visitor = _VISITORS.get(kind)
+    if visitor is not None:
+        visitor(node, found)
     elif kind in _WALKS:
         found.walked = _add(found.walked, set(node.types) or None)
     elif kind in _DELETIONS_AND_COMMANDS:
@@ -283,7 +283,7 @@ def _set_labels(node: p.SetLabels | p.RemoveLabels, found: Footprint) -> None:
     found.labelled = _add(found.labelled, None if node.values else set(node.labels))
 
 
-_NOTES: dict[type, Any] = {
+_VISITORS: dict[type, Any] = {
     p.Function: _function,
     p.HasLabels: _has_labels,
     p.Property: _property,

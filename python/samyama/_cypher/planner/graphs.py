@@ -17,7 +17,7 @@ from samyama._cypher.planner.expressions import Lowering
 from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.procedures import is_write as is_write_call
 from samyama._cypher.planner.projection import Column
-from samyama._cypher.planner.slots import is_drawing_call
+from samyama._cypher.planner.slots import is_volatile_call
 from samyama._cypher.semantic.queries import WRITES
 from samyama._cypher.semantic.scope import shown
 from samyama._cypher.tree import walk
@@ -84,7 +84,7 @@ def _is_same_for_all_rows(part: ast.SingleQuery) -> bool:
     if part.imports or (part.use.argument and any(map(_is_variable, walk(part.use.argument)))):
         return False
     return not any(
-        isinstance(node, ast.ProcedureCall) or is_drawing_call(node) for node in walk(part)
+        isinstance(node, ast.ProcedureCall) or is_volatile_call(node) for node in walk(part)
     )
 
 

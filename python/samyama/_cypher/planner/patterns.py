@@ -45,7 +45,7 @@ from samyama._cypher.planner.rules import (
     start_point,
 )
 from samyama._cypher.planner.selectors import plan_selected
-from samyama._cypher.planner.slots import is_drawn
+from samyama._cypher.planner.slots import is_volatile
 from samyama._cypher.planner.starts import Starts
 from samyama._cypher.planner.steps import bound_step, shortest_step, step
 from samyama._cypher.tree import conjuncts
@@ -119,7 +119,7 @@ class Patterns:
             graph.predicates.append(Predicate(is_node, set()))
         for predicate in graph.predicates:
             predicate.needs &= own
-            if self.context.draws and is_drawn(predicate.expression):
+            if self.context.has_volatile_call and is_volatile(predicate.expression):
                 predicate.needs = {AT_THE_END}
         self.estimates = Estimates(self.context.catalog, graph)
         if not set(graph.nodes) & bound:
@@ -223,7 +223,7 @@ class Patterns:
         self, source: p.Operator, graph: QueryGraph, relationship: Relationship, bound: set[int]
     ) -> p.Operator:
         """Binds the far end of a relationship by a seek, if that is cheaper than testing all neighbours."""
-        start, end, _ = expand_direction.way(relationship, bound)
+        start, end, _ = expand_direction.orient(relationship, bound)
         if end in bound or not is_plain(relationship) or "seek_neighbour" in self.context.without:
             return source
         access = self.starts.node_access(end, graph, bound)
@@ -248,7 +248,7 @@ class Patterns:
         self.single = False
         graph.walked.add(relationship.slot)
         if not {relationship.left, relationship.right} <= bound:
-            start, end, _ = expand_direction.way(relationship, bound)
+            start, end, _ = expand_direction.orient(relationship, bound)
             self.rows *= self.estimates.fan_out(relationship, start)
             self.rows *= self.estimates.share_at(relationship, end)
         exclude = [other.slot for other in self._must_differ(relationship, used)]

@@ -9,7 +9,7 @@ from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.expressions import Lowering, filtered
 from samyama._cypher.planner.patterns import Patterns
-from samyama._cypher.planner.slots import is_drawing_call
+from samyama._cypher.planner.slots import is_volatile_call
 from samyama._cypher.semantic.aggregation import find_aggregate, is_aggregate, is_simple_key
 from samyama._cypher.semantic.signatures import CSV_POSITION
 from samyama._cypher.tree import conjuncts, signature, walk
@@ -129,7 +129,7 @@ class _Aggregates:
     def make(self, call: ast.Call) -> p.Expression:
         """Returns the expression that reads the result of an aggregate."""
         same = signature(call)
-        if same not in self.slots or any(map(is_drawing_call, walk(call))):
+        if same not in self.slots or any(map(is_volatile_call, walk(call))):
             self.slots[same] = slot = self.context.new_slot()
             function = "count_star" if call.star else call.name.lower()
             given = self.arguments.all(call.arguments)

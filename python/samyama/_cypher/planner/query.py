@@ -200,7 +200,9 @@ class Part:
             counted = p.Aggregate(self.context.new_slot(), "count_star", [])
             right = p.Aggregation(input=right, key_slots=[], keys=[], aggregates=[counted])
         if clause.optional:
-            right, columns = _apart(self.context, right, columns, set(self.names.values()))
+            right, columns = _copy_shared_columns(
+                self.context, right, columns, set(self.names.values())
+            )
         self.names = self.names | {name: slot for name, slot, _ in columns}
         if clause.optional:
             slots = [slot for _, slot, _ in columns]
@@ -241,7 +243,7 @@ def _rows_projected(clause: ast.Projection, rows: float) -> float:
     return rows if clause.limit is None else min(rows, LIST_GUESS)
 
 
-def _apart(
+def _copy_shared_columns(
     context: Context, source: p.Operator, columns: list[Column], taken: set[int]
 ) -> tuple[p.Operator, list[Column]]:
     """Copies columns that share a slot with the outer row into slots of their own.
@@ -280,7 +282,7 @@ def _union(
             parts.append(part)
             continue
         part.run(single.clauses)
-        if _shows_nothing(single, part, top=top):
+        if _has_no_columns(single, part, top=top):
             part.columns = []
         parts.append(part)
     first = parts[0].columns
@@ -305,7 +307,7 @@ def _csv_position(part: Part, outer: Names) -> list[Column]:
     return [(name, slot, None) for name, slot in slots.items() if slot != outer.get(name)]
 
 
-def _shows_nothing(single: ast.SingleQuery, part: Part, *, top: bool) -> bool:
+def _has_no_columns(single: ast.SingleQuery, part: Part, *, top: bool) -> bool:
     """Returns whether a query has no columns. Only RETURN has columns, and a CALL that is the whole statement."""
     last = single.clauses[-1]
     if isinstance(last, ast.ProcedureCall):

@@ -152,16 +152,16 @@ def is_plain(relationship: Relationship) -> bool:
     )
 
 
-def may_be_same(one: Relationship, other: Relationship) -> bool:
+def may_be_same(first: Relationship, other: Relationship) -> bool:
     """Returns whether both can match the same relationship, judging by their types."""
-    return not one.types or not other.types or bool(set(one.types) & set(other.types))
+    return not first.types or not other.types or bool(set(first.types) & set(other.types))
 
 
-def differs(one: Relationship, other: Relationship) -> p.Expression:
+def differs(first: Relationship, other: Relationship) -> p.Expression:
     """Returns the condition that two relationships are different, or that one is not in the list of the other."""
     if other.length is not None or other.is_list:
-        return p.Unary("not", p.Binary("in", p.Slot(one.slot), p.Slot(other.slot)))
-    return p.Comparison([p.Slot(one.slot), p.Slot(other.slot)], ["<>"])
+        return p.Unary("not", p.Binary("in", p.Slot(first.slot), p.Slot(other.slot)))
+    return p.Comparison([p.Slot(first.slot), p.Slot(other.slot)], ["<>"])
 
 
 def group_names(pattern: ast.Quantified) -> list[str]:

@@ -36,7 +36,7 @@ def choose(context: Context, source: p.Operator, asked: str) -> p.Chunks | None:
 
     ``asked`` is the runtime that the query names, in lower case. It is empty if there is none.
     """
-    if asked in _ROW_RUNTIMES or context.draws or context.calls_out:
+    if asked in _ROW_RUNTIMES or context.has_volatile_call or context.calls_out:
         return None
     operators = list(_operators(source))
     # Only the row runtime lets a sort stop early.
@@ -49,7 +49,7 @@ def choose(context: Context, source: p.Operator, asked: str) -> p.Chunks | None:
         is_small
         or _has_long_lists(operators)
         or not _may_read_much(operators)
-        or any(map(_cuts_off_a_search, operators))
+        or any(map(_limits_a_search, operators))
     ):
         return None
     return p.Chunks(CHUNK_ROWS, "if_large")
@@ -81,7 +81,7 @@ def _has_long_lists(operators: list[p.Operator]) -> bool:
     )
 
 
-def _cuts_off_a_search(limit: p.Operator) -> bool:
+def _limits_a_search(limit: p.Operator) -> bool:
     """Returns whether a LIMIT ends work that can take very long for one row, so that nothing may be read ahead."""
     return isinstance(limit, p.Limit) and any(
         isinstance(node, _SEARCHES)

@@ -20,7 +20,7 @@ from samyama._cypher.planner.pattern_reader import PatternReader
 from samyama._cypher.planner.quantified import repetition_conditions
 from samyama._cypher.planner.query_graph import Predicate, Predicates, QueryGraph, Relationship
 from samyama._cypher.planner.rules.path_predicates import Guide, guide
-from samyama._cypher.planner.slots import is_drawn
+from samyama._cypher.planner.slots import is_volatile
 from samyama._cypher.planner.trees import conjunction, let
 from samyama._cypher.tree import conjuncts
 
@@ -48,7 +48,7 @@ def plan_selected(
     own = {*nodes, *lowering.names.values(), *(rel.slot for rel in graph.relationships)} - bound
     reader, after = PatternReader(context, graph), []
     for condition in lowering.all(conjuncts(where)):
-        if slots_of(condition) & own <= {nodes[0], nodes[-1]} and not is_drawn(condition):
+        if slots_of(condition) & own <= {nodes[0], nodes[-1]} and not is_volatile(condition):
             reader.add_predicate(condition)
         else:
             after.append(condition)

@@ -11,12 +11,12 @@ from typing import Any
 
 from samyama._cypher import ast
 from samyama._cypher import plan as p
-from samyama._cypher.semantic.signatures import NEW_FOR_EACH_ROW
+from samyama._cypher.semantic.signatures import VOLATILE_FUNCTIONS
 
 __all__ = [
     "FIRST_COLUMN_PROCEDURE",
-    "is_drawing_call",
-    "is_drawn",
+    "is_volatile_call",
+    "is_volatile",
     "slot_uses",
     "slots_read",
     "slots_written",
@@ -24,7 +24,7 @@ __all__ = [
 
 #: The procedure that runs the query of ``apoc.cypher.runFirstColumnMany``. That query may call rand().
 FIRST_COLUMN_PROCEDURE = "engine.firstColumn"
-_DRAWING = NEW_FOR_EACH_ROW | {FIRST_COLUMN_PROCEDURE}
+_VOLATILE = VOLATILE_FUNCTIONS | {FIRST_COLUMN_PROCEDURE}
 #: Fields of the plan that hold an integer which is not a slot.
 _NUMBERS = ("min", "max", "value", "index")
 #: Fields that name a slot which the operator writes. ``to`` is included even if the operator only
@@ -97,16 +97,16 @@ def _collect_written(operator: Any, found: set[int]) -> None:
         found.update(relationship.slot for relationship in created)
 
 
-def is_drawing_call(node: ast.Node) -> bool:
+def is_volatile_call(node: ast.Node) -> bool:
     """Returns whether a node of the syntax tree calls a function that gives a new value each time."""
-    return isinstance(node, ast.Call) and node.name.lower() in NEW_FOR_EACH_ROW
+    return isinstance(node, ast.Call) and node.name.lower() in VOLATILE_FUNCTIONS
 
 
-def is_drawn(value: Any) -> bool:
+def is_volatile(value: Any) -> bool:
     """Returns whether an expression gives a new value at each evaluation, as rand() does."""
-    if isinstance(value, p.Function | p.ProcedureCall) and value.name in _DRAWING:
+    if isinstance(value, p.Function | p.ProcedureCall) and value.name in _VOLATILE:
         return True
     if isinstance(value, list):
-        return any(map(is_drawn, value))
+        return any(map(is_volatile, value))
     fields = getattr(value, "__struct_fields__", ())
-    return any(is_drawn(getattr(value, name)) for name in fields)
+    return any(is_volatile(getattr(value, name)) for name in fields)

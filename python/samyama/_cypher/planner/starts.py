@@ -46,7 +46,7 @@ class Starts:
         found: list[Access] = []
         for slot in graph.nodes:
             if slot not in bound:
-                found += self._remembered(
+                found += self._cached(
                     graph,
                     slot,
                     bound,
@@ -55,7 +55,7 @@ class Starts:
         return found + self._relationship_accesses(graph, pending, bound)
 
     @staticmethod
-    def _remembered(
+    def _cached(
         graph: QueryGraph, slot: int, bound: set[int], find: Callable[[], list[Access]]
     ) -> list[Access]:
         """Returns the access paths for a slot, and caches them in the graph.
@@ -79,15 +79,15 @@ class Starts:
             ends = {relationship.left, relationship.right}
             if not is_plain(relationship) or ends & bound or len(ends) < 2:
                 continue
-            found += self._remembered(
+            found += self._cached(
                 graph,
                 relationship.slot,
                 bound,
-                lambda at=relationship: self._ways_to(at, graph, bound),  # type: ignore[misc]
+                lambda at=relationship: self._access_paths(at, graph, bound),  # type: ignore[misc]
             )
         return found
 
-    def _ways_to(
+    def _access_paths(
         self, relationship: Relationship, graph: QueryGraph, bound: set[int]
     ) -> list[Access]:
         """Returns the seeks and scans for one relationship."""

@@ -61,7 +61,7 @@ def step(
     The node at the other end is bound afterwards. If it is bound already, the step must end at this
     node.
     """
-    from_, to, direction = expand_direction.way(relationship, bound)
+    from_, to, direction = expand_direction.orient(relationship, bound)
     end = context.new_slot() if to in bound else to
     hop: p.Operator
     if relationship.length is None:
@@ -160,7 +160,7 @@ def shortest_step(
 
     ``filtered`` adds the predicates whose slots are bound.
     """
-    from_, to, direction = expand_direction.way(relationship, bound)
+    from_, to, direction = expand_direction.orient(relationship, bound)
     paths = {slot for slot, slots in graph.paths if relationship.slot in slots}
     found = guide(context, graph, relationship, bound)
     bound.add(relationship.slot)

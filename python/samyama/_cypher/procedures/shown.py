@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-__all__ = ["KINDS", "OF_SYSTEM", "SHOWN", "Shown", "thing_of"]
+__all__ = ["KINDS", "OF_SYSTEM", "SHOWN", "Shown", "show_target"]
 
 #: The kinds that the words before the thing to show select, where they are not the words themselves.
 KINDS = {
@@ -81,10 +81,10 @@ SHOWN = {
 }
 
 
-def thing_of(word: str) -> str | None:
+def show_target(word: str) -> str | None:
     """Returns the key in ``SHOWN`` for a word after SHOW, unless the word only selects rows.
 
-    >>> thing_of("INDEXES"), thing_of("RANGE")
+    >>> show_target("INDEXES"), show_target("RANGE")
     ('INDEX', None)
     """
     singular = "INDEX" if word == "INDEXES" else word.removesuffix("S")

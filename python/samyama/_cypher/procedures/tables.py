@@ -15,19 +15,19 @@ __all__ = ["columns", "rows"]
 Row = dict[str, Any]
 
 
-def _function(one: Function) -> Row:
+def _function(function: Function) -> Row:
     return {
-        "name": one.name,
-        "category": one.category,
-        "description": one.about,
-        "signature": one.signature,
-        "isBuiltIn": not one.name.startswith(OWN_FUNCTIONS),
+        "name": function.name,
+        "category": function.category,
+        "description": function.about,
+        "signature": function.signature,
+        "isBuiltIn": not function.name.startswith(OWN_FUNCTIONS),
         "argumentDescription": [
             {"name": a.name, "type": a.type, "description": "", "default": a.default}
-            for a in one.arguments
+            for a in function.arguments
         ],
-        "returnDescription": one.result_text,
-        "aggregating": one.is_aggregating,
+        "returnDescription": function.result_text,
+        "aggregating": function.is_aggregating,
         "rolesExecution": None,
         "rolesBoostedExecution": None,
         "isDeprecated": False,
@@ -35,13 +35,13 @@ def _function(one: Function) -> Row:
     }
 
 
-def _procedure(one: Procedure) -> Row:
+def _procedure(procedure: Procedure) -> Row:
     return {
-        "name": one.name,
-        "description": one.description,
-        "mode": one.mode,
-        "worksOnSystem": one.mode == "DBMS",
-        "signature": one.signature,
+        "name": procedure.name,
+        "description": procedure.description,
+        "mode": procedure.mode,
+        "worksOnSystem": procedure.mode == "DBMS",
+        "signature": procedure.signature,
         "argumentDescription": [
             {
                 "name": a.name,
@@ -50,11 +50,11 @@ def _procedure(one: Procedure) -> Row:
                 "isDeprecated": False,
                 "default": a.default,
             }
-            for a in one.arguments
+            for a in procedure.arguments
         ],
         "returnDescription": [
             {"name": c.name, "type": c.type, "description": "", "isDeprecated": False}
-            for c in one.columns
+            for c in procedure.columns
         ],
         "admin": False,
         "rolesExecution": None,

@@ -19,7 +19,13 @@ from samyama._cypher.tree import children, signature
 if TYPE_CHECKING:
     from samyama._cypher.semantic.analyser import Analyser
 
-__all__ = ["argument", "check_beside", "find_aggregate", "is_aggregate", "is_simple_key"]
+__all__ = [
+    "argument",
+    "check_outside_aggregates",
+    "find_aggregate",
+    "is_aggregate",
+    "is_simple_key",
+]
 
 _INSIDE_ANOTHER = "inside another aggregate"
 #: An aggregate inside one of these works on the rows of the subquery, not on those of the clause.
@@ -78,7 +84,9 @@ def is_simple_key(node: ast.Expr) -> bool:
     return is_property or isinstance(node, ast.Variable)
 
 
-def check_beside(analyser: Analyser, node: ast.Node, keys: set[Any], outside: set[str]) -> None:
+def check_outside_aggregates(
+    analyser: Analyser, node: ast.Node, keys: set[Any], outside: set[str]
+) -> None:
     """Checks that everything beside an aggregate is constant or consists of grouping keys.
 
     Args:
@@ -108,4 +116,4 @@ def check_beside(analyser: Analyser, node: ast.Node, keys: set[Any], outside: se
         )
         analyser.fail(node, e.AMBIGUOUS_GROUPING, message)
     for child in children(node):
-        check_beside(analyser, child, keys, outside)
+        check_outside_aggregates(analyser, child, keys, outside)

@@ -74,9 +74,9 @@ class Analyser:
     def fail_shadowed(self, node: ast.Node, name: str) -> NoReturn:
         """Reports that a variable in a subquery has the name of one outside it."""
         message = f"Variable `{name}` is already declared outside of this subquery; give this one another name"
-        self.fail(self.spot(node, name), e.SHADOWED_VARIABLE, message)
+        self.fail(self.name_position(node, name), e.SHADOWED_VARIABLE, message)
 
-    def spot(self, node: ast.Node, name: str) -> int:
+    def name_position(self, node: ast.Node, name: str) -> int:
         """Returns the position at which a node introduces a name.
 
         That is the name after AS if there is one, else its first occurrence in the text of the
@@ -116,7 +116,7 @@ class Analyser:
         Raises: CypherError: a variable with this name is already visible.
         """
         if name in scope.names:
-            at = self.spot(node, name)
+            at = self.name_position(node, name)
             self.fail(at, e.ALREADY_BOUND, f"Variable `{name}` already declared")
         if name in scope.fixed:
             self.fail_shadowed(node, name)

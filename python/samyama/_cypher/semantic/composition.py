@@ -49,7 +49,7 @@ class Composition:
         if not (is_call or (isinstance(before, ast.Operand) and before.per_row)):
             count = ast.Call(clause.start, clause.start, "count", [], star=True)
             self._add(_with(clause.start, {self._new_name(): count}), scope, done)
-        return scope.behind({}, e.UNDEFINED_VARIABLE, _NOT_RETURNED)
+        return scope.after_projection({}, e.UNDEFINED_VARIABLE, _NOT_RETURNED)
 
     def operand(
         self, clause: ast.Operand, scope: Scope, done: list[ast.Clause]
@@ -61,7 +61,7 @@ class Composition:
         call = ast.CallSubquery(clause.start, clause.end, clause.query, None, True, False)
         columns = self.queries.subqueries.columns(call, scope)
         done.append(call)
-        scope = scope.behind(dict(columns), e.UNDEFINED_VARIABLE, _NOT_RETURNED)
+        scope = scope.after_projection(dict(columns), e.UNDEFINED_VARIABLE, _NOT_RETURNED)
         if not columns:
             return scope, []
         at = clause.start

@@ -74,7 +74,7 @@ class Patterns:
                     f"Variable `{name}` not defined: a pattern "
                     "predicate cannot introduce new variables; use EXISTS { }"
                 )
-                at = self.analyser.spot(part, name)
+                at = self.analyser.name_position(part, name)
                 self.analyser.fail(at, e.NEW_VARIABLE_IN_PREDICATE, message)
             if name is not None:
                 self.analyser.resolve(scope, name, part)
@@ -120,11 +120,11 @@ class Patterns:
         ):
             message = f"Cannot use the same relationship variable `{name}` twice in a pattern"
             self.analyser.fail(
-                self.analyser.spot(pattern, name), e.SAME_RELATIONSHIP_TWICE, message
+                self.analyser.name_position(pattern, name), e.SAME_RELATIONSHIP_TWICE, message
             )
         elif may_repeat and pattern.length and before.find(name) is not None:
             message = f"With REPEATABLE ELEMENTS, the list `{name}` cannot be used in a pattern; compare it in WHERE"
-            self.analyser.fail(self.analyser.spot(pattern, name), e.NOT_SUPPORTED, message)
+            self.analyser.fail(self.analyser.name_position(pattern, name), e.NOT_SUPPORTED, message)
         self.check_kind(pattern, name, known, kind)
         pattern.variable = known.name
 
@@ -134,7 +134,7 @@ class Patterns:
             message = (
                 f"Type mismatch: `{name}` is {symbol.type} but is used where {wanted} is expected"
             )
-            self.analyser.fail(self.analyser.spot(node, name), e.TYPE_CONFLICT, message)
+            self.analyser.fail(self.analyser.name_position(node, name), e.TYPE_CONFLICT, message)
 
     def _declare_groups(self, pattern: ast.Quantified, scope: Scope) -> None:
         """Declares the variables of a quantified path pattern as lists, and renames them inside the pattern."""

@@ -60,7 +60,7 @@ class _Shape:
         return "RETURN" if self.clause.is_return else "WITH"
 
 
-def _note_deciding_literals(clause: ast.Projection) -> None:
+def _pin_significant_literals(clause: ast.Projection) -> None:
     """Keeps a plan from being shared if the values of literals decide which variable a name means.
 
     After ``RETURN 2 - x AS x``, ``ORDER BY 2 - x`` repeats the item and means the old ``x``, unlike ``ORDER BY 5 - x``.
@@ -99,10 +99,10 @@ class Projections:
         }
         shape = _Shape(clause, grouped, written, rebound)
         if clause.order or (is_looked_up and shape.hides):
-            _note_deciding_literals(clause)
+            _pin_significant_literals(clause)
         columns = self._items(shape, scope)
         names = {item.name: symbol for item, (_, symbol) in zip(clause.items, columns, strict=True)}
-        sorted_in = self._behind(shape, scope, names)
+        sorted_in = self._order_by_scope(shape, scope, names)
         self._order(shape, sorted_in)
         self._count(clause.skip, "SKIP")
         self._count(clause.limit, "LIMIT")
@@ -115,7 +115,7 @@ class Projections:
         for item, (_, symbol) in zip(clause.items, columns, strict=True):
             item.name = symbol.name
         why = f"is not visible after the WITH{self.analyser.place(clause)}; add it to that WITH"
-        return scope.behind(names, e.UNDEFINED_VARIABLE, why), columns
+        return scope.after_projection(names, e.UNDEFINED_VARIABLE, why), columns
 
     # ---------------------------------------------------------------------------------------------------- items
 
@@ -193,11 +193,11 @@ class Projections:
         # aggregate.
         outside = {symbol.name for symbol in scope.names.values()}
         for item in mixed:
-            aggregation.check_beside(self.analyser, item.expression, keys, outside)
+            aggregation.check_outside_aggregates(self.analyser, item.expression, keys, outside)
 
     # ------------------------------------------------------------------------------------ ORDER BY, WHERE, LIMIT
 
-    def _behind(self, shape: _Shape, scope: Scope, names: dict[str, Symbol]) -> Scope:
+    def _order_by_scope(self, shape: _Shape, scope: Scope, names: dict[str, Symbol]) -> Scope:
         """Returns the scope of ORDER BY and WHERE.
 
         It has the new variables, and also the old ones unless rows were merged.
@@ -206,7 +206,7 @@ class Projections:
             return Scope({**scope.names, **names}, scope.fixed, scope.hidden)
         what = "DISTINCT" if shape.clause.distinct else "an aggregate"
         why = f"is not visible after a {shape.word} with {what}, which does not project it"
-        return scope.behind(names, e.INACCESSIBLE_VARIABLE, why)
+        return scope.after_projection(names, e.INACCESSIBLE_VARIABLE, why)
 
     def _order(self, shape: _Shape, sorted_in: Scope) -> None:
         for item in shape.clause.order:

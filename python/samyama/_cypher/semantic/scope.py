@@ -77,7 +77,7 @@ class Scope:
     def copy(self) -> Scope:
         return Scope(dict(self.names), self.fixed, self.hidden)
 
-    def behind(self, names: dict[str, Symbol], problem: Problem, why: str) -> Scope:
+    def after_projection(self, names: dict[str, Symbol], problem: Problem, why: str) -> Scope:
         """Returns the scope after a clause that passes on only ``names``."""
         gone = {name: (problem, why) for name in self.names if name not in names}
         hidden = {n: c for n, c in self.hidden.items() if n not in names}

@@ -30,7 +30,7 @@ __all__ = [
     "CSV_POSITION",
     "DEFINED",
     "FUNCTIONS",
-    "NEW_FOR_EACH_ROW",
+    "VOLATILE_FUNCTIONS",
     "READS",
     "Argument",
     "Function",
@@ -423,7 +423,7 @@ def _read() -> tuple[Function, ...]:
         category = _CATEGORIES.get(name) or _CATEGORIES.get(name.rpartition(".")[0], "Scalar")
         function = _function(name.strip("`"), category, written, result, about, notes)
         found.append(replace(function, body=body))
-    return tuple(sorted(found, key=lambda one: one.name.lower()))
+    return tuple(sorted(found, key=lambda function: function.name.lower()))
 
 
 _ALL = _read()
@@ -438,7 +438,7 @@ AGGREGATES: frozenset[str] = frozenset(
     name for name, func in BY_NAME.items() if func.is_aggregating
 )
 #: The lower-case names of the functions that give a new value for every row.
-NEW_FOR_EACH_ROW: frozenset[str] = frozenset(
+VOLATILE_FUNCTIONS: frozenset[str] = frozenset(
     name for name, func in BY_NAME.items() if func.varies is Varies.ROW
 )
 #: The hidden variable that LOAD CSV binds for each function that returns its position.

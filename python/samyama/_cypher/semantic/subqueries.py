@@ -33,7 +33,9 @@ class Subqueries:
             if scope.find(name) is not None:
                 message = f"Variable `{name}` already declared outside of the subquery; return it under another name"
                 last = clause.query.parts[0].clauses[-1]
-                self.analyser.fail(self.analyser.spot(last, name), e.ALREADY_BOUND, message)
+                self.analyser.fail(
+                    self.analyser.name_position(last, name), e.ALREADY_BOUND, message
+                )
             scope_after.names[name] = symbol
         status = clause.batches.report if clause.batches is not None else None
         if clause.batches is not None and status is not None:
@@ -50,10 +52,12 @@ class Subqueries:
             self._check_aliases(part)
             if part.use is not None:
                 part.keeps_imports = clause.import_all or clause.imports is not None
-                part.imports = self._brought(clause, part, scope)
+                part.imports = self._imported_variables(clause, part, scope)
         return columns
 
-    def _brought(self, clause: ast.CallSubquery, part: ast.SingleQuery, scope: Scope) -> list[str]:
+    def _imported_variables(
+        self, clause: ast.CallSubquery, part: ast.SingleQuery, scope: Scope
+    ) -> list[str]:
         """Returns the variables from outside that a query on another graph uses."""
         if clause.import_all:
             names = [symbol.name for symbol in scope.visible().values()]

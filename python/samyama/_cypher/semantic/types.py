@@ -138,21 +138,21 @@ def fits(actual: Type, wanted: Type) -> bool:
     return bool(common)
 
 
-def join(one: Type, other: Type) -> Type:
+def join(first: Type, other: Type) -> Type:
     """Returns the type of an expression that has either one type or the other.
 
     Equal types stay as they are, numbers become ``NUMBER``, and lists join their elements.
     Everything else becomes ``ANY``.
     """
-    if one is other or other is NULL:
-        return one
-    if one is NULL:
+    if first is other or other is NULL:
+        return first
+    if first is NULL:
         return other
-    if one.names <= NUMBER.names and other.names <= NUMBER.names:
+    if first.names <= NUMBER.names and other.names <= NUMBER.names:
         return NUMBER
-    if one.names == other.names == LIST.names:
-        return list_of(join(one.item, other.item))
-    return one if one == other else ANY
+    if first.names == other.names == LIST.names:
+        return list_of(join(first.item, other.item))
+    return first if first == other else ANY
 
 
 @lru_cache(maxsize=512)

@@ -97,7 +97,7 @@ class Updates:
                     f"Variable `{node.variable}` already declared: {word} can only use it unchanged, "
                     "as a relationship endpoint"
                 )
-                at = self.analyser.spot(node, node.variable)
+                at = self.analyser.name_position(node, node.variable)
                 self.analyser.fail(at, e.ALREADY_BOUND_NODE, message)
             node.variable = known.name
             return
@@ -117,7 +117,7 @@ class Updates:
         if name is not None and (known := scope.find(name)) is not None:
             self.patterns.check_kind(pattern, name, known, RELATIONSHIP)
             message = f"Variable `{name}` already declared: {word} creates new relationships"
-            self.analyser.fail(self.analyser.spot(pattern, name), e.ALREADY_BOUND, message)
+            self.analyser.fail(self.analyser.name_position(pattern, name), e.ALREADY_BOUND, message)
         if pattern.length is not None:
             message = f"Variable length relationships cannot be used in {word}"
             self.analyser.fail(pattern, e.VARIABLE_LENGTH, message)

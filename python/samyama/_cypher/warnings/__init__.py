@@ -35,4 +35,4 @@ def warn(context: Context, query: ast.Query) -> None:
     nodes = Nodes(query)
     for kind in KINDS:
         kind(context, nodes)
-    context.notifications.sort(key=lambda one: one.offset)
+    context.notifications.sort(key=lambda notification: notification.offset)

@@ -29,11 +29,11 @@ def warn_of_products(context: Context, nodes: Nodes) -> None:
             seen |= _bound(node)
             continue
         if len(node.paths) > 1:
-            _look(context, node, seen)
+            _check(context, node, seen)
         seen |= {name for path in node.paths for name in _variables(path)}
 
 
-def _look(context: Context, clause: ast.Match, seen: set[str]) -> None:
+def _check(context: Context, clause: ast.Match, seen: set[str]) -> None:
     """Warns if the paths of a MATCH fall into several parts. ``seen`` holds the variables from before the clause."""
     parts: list[set[str]] = []
     for number, path in enumerate(clause.paths):

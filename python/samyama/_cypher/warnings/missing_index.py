@@ -38,11 +38,11 @@ def warn_of_missing_indexes(context: Context, nodes: Nodes) -> None:
             paths = clause.paths if isinstance(clause, ast.Match) else [clause.path]
             where = conjuncts(clause.where) if isinstance(clause, ast.Match) else []
             for path in paths if has_rows else ():
-                _look(context, path, where, bound)
+                _check(context, path, where, bound)
             bound |= {node.variable for path in paths for node in path.nodes if node.variable}
 
 
-def _look(
+def _check(
     context: Context, path: ast.PathPattern, where: list[ast.Expr], bound: set[str | None]
 ) -> None:
     """Warns about a path that begins with a search for a value from the row, without an index."""

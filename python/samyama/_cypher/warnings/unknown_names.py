@@ -77,7 +77,7 @@ def warn_of_unknown_names(context: Context, nodes: Nodes) -> None:
         for kind in LOOKED_AT
         for node in nodes.of(kind)
         if id(node) not in created
-        for use in _asked(context, node)
+        for use in _names_used(context, node)
         if use[1] not in known[use[0]]
     ]
     if not missing:
@@ -87,10 +87,10 @@ def warn_of_unknown_names(context: Context, nodes: Nodes) -> None:
         if context.has_max_notifications:
             return
         if (kind, name) not in written:
-            _tell(context, kind, name, place, known[kind])
+            _warn(context, kind, name, place, known[kind])
 
 
-def _tell(context: Context, kind: str, name: str, place: ast.Node, known: Collection[str]) -> None:
+def _warn(context: Context, kind: str, name: str, place: ast.Node, known: Collection[str]) -> None:
     code, title, gql_status, word = KINDS[kind]
     context.notify(
         place,
@@ -103,7 +103,7 @@ def _tell(context: Context, kind: str, name: str, place: ast.Node, known: Collec
     )
 
 
-def _asked(context: Context, node: ast.Node) -> Iterator[Use]:
+def _names_used(context: Context, node: ast.Node) -> Iterator[Use]:
     """Yields the names that the node itself uses."""
     match node:
         case ast.NodePattern():

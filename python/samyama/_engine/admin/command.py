@@ -49,10 +49,10 @@ def command(
                 raise StatusError(
                     INVALID,
                     "This would leave no active user who may manage users and roles."
-                    " Give these privileges to another user first.",
+                    " Grant these privileges to another user first.",
                 )
             if changes:
-                _note_change(context, name, arguments)
+                _record_change(context, name, arguments)
             yield from map(Change, range(changes))
 
         run.__module__ = function.__module__
@@ -61,7 +61,7 @@ def command(
     return declare
 
 
-def _note_change(context: Context, name: str, arguments: dict[str, object]) -> None:
+def _record_change(context: Context, name: str, arguments: dict[str, object]) -> None:
     """Records a command in the audit log. Commands that a tenant can repeat freely are not retained forever."""
     masked = dict.fromkeys(arguments.keys() & {"password", "old_password"}, "******")
     fields = msgspec.json.encode({"command": name} | arguments | masked, enc_hook=str)

@@ -62,12 +62,12 @@ def place(
         replica_counts.update(primaries + secondaries)
         placed.append(Placement(primaries, secondaries, None if new_voters else old.leader))
     for voter in sorted(new_voters):
-        _give_share(voter, placed, replica_counts)
+        _rebalance_onto(voter, placed, replica_counts)
     _choose_leaders(placed)
     return placed
 
 
-def _give_share(voter: int, placed: list[Placement], copies: Counter[int]) -> None:
+def _rebalance_onto(voter: int, placed: list[Placement], copies: Counter[int]) -> None:
     """Moves primaries from the most loaded members to a new voter, until it is within one replica of them."""
     while movable := [
         (candidate, member)

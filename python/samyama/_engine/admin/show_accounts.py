@@ -136,20 +136,20 @@ def _name(name: str, plain: str = r"\*|[A-Za-z_][A-Za-z0-9_]*") -> str:
     return name if re.fullmatch(plain, name) else quoted_name(name)
 
 
-def privilege_command(one: Map) -> str:
+def privilege_command(row: Map) -> str:
     """Returns a command up to its role, for example ``GRANT READ {name} ON GRAPH * NODE Person``."""
-    segment, pattern = one["segment"], one["pattern"]
-    privilege = _BY_ACTION[one["action"], segment == "FUNCTION"]
-    words = ["DENY" if one["denied"] else "GRANT", privilege.words]
-    if one["resource"] == "property":
-        words.append("{" + _name(one["part"]) + "}")
-    elif one["resource"] == "label":
-        words.append(_name(one["part"]))
+    segment, pattern = row["segment"], row["pattern"]
+    privilege = _BY_ACTION[row["action"], segment == "FUNCTION"]
+    words = ["DENY" if row["denied"] else "GRANT", privilege.words]
+    if row["resource"] == "property":
+        words.append("{" + _name(row["part"]) + "}")
+    elif row["resource"] == "label":
+        words.append(_name(row["part"]))
     elif segment == "USER":
         words.append(f"({_name(pattern)})")
     elif segment in ("PROCEDURE", "FUNCTION", "SETTING"):
         words.append(_name(pattern, r"[A-Za-z0-9_.*?]+"))
-    match privilege.on, one["graph"]:
+    match privilege.on, row["graph"]:
         case "DBMS", _:
             words.append("ON DBMS")
         case "DATA", _:

@@ -70,7 +70,7 @@ def _status(replica: Map, *, is_stopped: bool, has_leader: bool) -> tuple[str, s
 def databases(context: Context, names: list[str], kinds: list[str]) -> Iterator[DatabaseRow]:
     """Yields a row for each database that the user may access, on each of its members."""
     cluster, replicas = Cluster(context), defaultdict(list)
-    for found in sorted(context.call("engine.replicas"), key=lambda one: one["bolt"]):
+    for found in sorted(context.call("engine.replicas"), key=lambda row: row["bolt"]):
         replicas[found["database"]].append(found)
 
     homes = (user["home"] for user in context.call("engine.currentUser"))
@@ -189,6 +189,6 @@ class SettingRow(Row):
 
 @procedure("show.settings", is_internal=True)
 def settings(context: Context, names: list[str], kinds: list[str]) -> Iterator[SettingRow]:
-    for setting in sorted(context.call("samyama.settings"), key=lambda one: one["name"]):
+    for setting in sorted(context.call("samyama.settings"), key=lambda row: row["name"]):
         if not names or setting["name"] in names:
             yield SettingRow(setting["name"], setting["value"], startup_value=setting["value"])

@@ -115,8 +115,8 @@ ALERTS = (
         "warning",
         10,
         "samyama_raft_leader_known == 0",
-        "Node {{ $labels.instance }} knows no leader of {{ $labels.database }}.",
-        "The node is cut off from the leader: it acknowledges no writes and answers no linearizable reads. Its stale reads"
+        "Node {{ $labels.instance }} sees no leader for {{ $labels.database }}.",
+        "The node is cut off from the leader: it acknowledges no writes and serves no linearizable reads. Its stale reads"
         " work.",
         (_STATUS, "The network between this node and the others, peer port (7688 by default)."),
         ("Restore the network; the node catches up by itself.",),
@@ -126,7 +126,7 @@ ALERTS = (
         "warning",
         30,
         "sum by (job, database) (samyama_raft_is_leader) > 1",
-        "{{ $value }} nodes of {{ $labels.job }} believe that they lead {{ $labels.database }}.",
+        "{{ $value }} nodes of {{ $labels.job }} claim to be leaders of {{ $labels.database }}.",
         "A former leader is partitioned and has not seen the new term. It cannot acknowledge writes, so "
         "consistency is not at risk.",
         (
@@ -196,7 +196,7 @@ ALERTS = (
         "critical",
         5,
         "samyama_log_sync_pending_ms > 5000",
-        "A sync of the log of {{ $labels.instance }} has not returned for {{ $value }} ms.",
+        "A log sync on {{ $labels.instance }} has not returned for {{ $value }} ms.",
         "The disk is unresponsive, so the node cannot flush or vote. Writes to the databases that it "
         "leads may wait, although it still sends heartbeats. [SamyamaSlowDisk](slow_disk.md) sees a sync "
         "only when it has ended.",
@@ -334,7 +334,7 @@ ALERTS = (
         600,
         "sum by (job, instance) (samyama_log_disk_bytes)"
         " > 4294967296 + 2 * sum by (job, instance) (samyama_log_bytes)",
-        "The files of the log of {{ $labels.instance }} take {{ $value }} bytes, far more than its open databases need.",
+        "The log files of {{ $labels.instance }} take {{ $value }} bytes, far more than its open databases need.",
         "All databases of a node share the files of the log. A database that is stopped or quarantined makes no snapshot,"
         " so the files with its last entries stay. They do not grow, but many such databases add up.",
         (
@@ -385,8 +385,8 @@ ALERTS = (
         60,
         "samyama_certificate_expires_seconds < 2592000",
         "The certificate of {{ $labels.instance }} expires in less than 30 days.",
-        "Clients that check certificates refuse to connect to this node once its certificate has expired. With"
-        " tls.peers, the other nodes do the same. Open connections stay open.",
+        "Clients that check certificates cannot connect to this node once its certificate has expired. With"
+        " tls.peers, neither can the other nodes. Open connections stay open.",
         (
             "`samyama_certificate_expires_seconds` of all nodes: they may have been issued together.",
             "The node's log, if the certificate was renewed: a line says why the new one cannot be used.",

@@ -24,8 +24,8 @@ _OF_ALGORITHM = re.compile(
 def render() -> str:
     """Returns the whole page as Markdown."""
 
-    def family(one: Procedure) -> str:
-        return one.name.split(".")[0]
+    def family(procedure: Procedure) -> str:
+        return procedure.name.split(".")[0]
 
     parts = [HEAD]
     listed = (

@@ -15,7 +15,7 @@ from samyama._ops.inspect.graph import Graph, Inconsistent
 from samyama._ops.inspect.identity import Identity, read_identity, read_peers, read_replicas
 from samyama._ops.inspect.keys import KeyTable
 from samyama._ops.inspect.log import Log, read_log
-from samyama._ops.inspect.parts import Collector, Standing
+from samyama._ops.inspect.parts import Collector, PartStatus
 from samyama._ops.inspect.records import SYSTEM, Entry, EntryKind
 from samyama._ops.inspect.snapshot import Content, open_snapshot, snapshot_files
 
@@ -55,7 +55,7 @@ class Replay:
         if self.index is not None and index != self.index + 1:
             raise Damage(file, 0, f"missing entries between {self.index} and {index}")
         self.index = index
-        self.parts.see(entry.id.leader)
+        self.parts.observe_leader(entry.id.leader)
         if entry.kind is not EntryKind.proposal or not entry.payload:
             return
         proposal = read_proposal(entry.payload, file)
@@ -64,9 +64,9 @@ class Replay:
             self.fenced.append(index)
             return
         transactions = self.parts.take(proposal, file)
-        if transactions is Standing.misplaced:
+        if transactions is PartStatus.misplaced:
             self.fenced.append(index)
-        if isinstance(transactions, Standing):
+        if isinstance(transactions, PartStatus):
             return
         for transaction in transactions:
             try:
@@ -77,7 +77,7 @@ class Replay:
                 what = f"entry {index}, transaction {transaction.number}: {problem}"
                 raise Damage(file, 0, what) from None
             if transaction.keyed is not None:
-                self.keys.note(transaction.keyed, index, transaction.number)
+                self.keys.record(transaction.keyed, index, transaction.number)
 
 
 @dataclass(slots=True)
@@ -157,8 +157,8 @@ def _verify_log(verdict: Verdict, progress: Progress | None) -> None:
         verdict.damages.append(Damage(directory, 0, "it is missing"))
         return
     owner = verdict.identity.owner if verdict.identity else None
-    note = None if progress is None else lambda done, total: progress("log", done, total)
-    verdict.log = log = read_log(directory, owner=owner, progress=note)
+    report_progress = None if progress is None else lambda done, total: progress("log", done, total)
+    verdict.log = log = read_log(directory, owner=owner, progress=report_progress)
     if log.damage is not None:
         verdict.damages.append(log.damage)
     elif not (log.segments or (directory / "CURRENT").exists()) and _had_log(verdict.directory):
@@ -185,7 +185,7 @@ def _verify_entry(entry: Entry, parts: Collector, file: Path, offset: int) -> No
 
     Fencing is not checked: the entry's parts must be consistent regardless.
     """
-    parts.see(entry.id.leader)
+    parts.observe_leader(entry.id.leader)
     if entry.kind is EntryKind.proposal and entry.payload:
         parts.take(read_proposal(entry.payload, file, offset), file, offset)
 
@@ -209,14 +209,14 @@ def _groups(verdict: Verdict) -> list[int]:
 
 
 def _verify_snapshot(verdict: Verdict, file: Path, progress: Progress | None) -> Content:
-    def note(done: int, total: int) -> None:
+    def report_progress(done: int, total: int) -> None:
         if progress is not None:
             progress(file.name, done, total)
 
     with open_snapshot(file) as snapshot:
         if verdict.identity and snapshot.head.cluster != verdict.identity.cluster:
             raise Damage(file, 17, "it belongs to another cluster")
-        return snapshot.scan(note)
+        return snapshot.scan(report_progress)
 
 
 def _verify_cover(verdict: Verdict) -> None:

@@ -173,7 +173,7 @@ class Names:
     def __init__(self) -> None:
         self.known: tuple[dict[int, str], ...] = ({}, {}, {})
 
-    def note(self, effect: Effect) -> None:
+    def record(self, effect: Effect) -> None:
         if isinstance(effect, CreateToken):
             self.known[effect.kind][effect.id] = effect.name
 

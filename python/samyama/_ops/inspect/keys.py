@@ -1,4 +1,4 @@
-"""Reads the forward and idempotency keys of transactions, and the table of the keys that nodes remember.
+"""Reads the forward and idempotency keys of transactions, and the table of the keys that nodes retain.
 
 ``docs/format/entry.md`` describes keys in entries, and ``docs/format/snapshot_state.md`` the table.
 
@@ -15,8 +15,8 @@ import msgspec
 from samyama._ops.inspect.cursor import Cursor
 
 __all__ = [
-    "Kept",
-    "KeptForClient",
+    "KeyEntry",
+    "ClientKeyEntry",
     "KeyTable",
     "Keyed",
     "ForwardKey",
@@ -56,22 +56,22 @@ class Keyed(msgspec.Struct, frozen=True):
     client: str | None
     stamp_ms: int
     is_abandoned: bool
-    answers: bytes
+    results: bytes
     table_bytes_max: int
 
 
-class Kept(msgspec.Struct, frozen=True):
-    """The transaction for which a key is remembered."""
+class KeyEntry(msgspec.Struct, frozen=True):
+    """The transaction for which a key is retained."""
 
     index: int
     number: int
     is_abandoned: bool
-    answers: bytes
+    results: bytes
 
 
-class KeptForClient(msgspec.Struct, frozen=True):
+class ClientKeyEntry(msgspec.Struct, frozen=True):
     stamp_ms: int
-    transaction: Kept
+    transaction: KeyEntry
 
 
 def read_keyed(cursor: Cursor) -> Keyed:
@@ -82,85 +82,85 @@ def read_keyed(cursor: Cursor) -> Keyed:
         raise cursor.damage("there is no key")
     is_abandoned, stamp_ms, table_bytes_max = cursor.flag(), cursor.u64(), cursor.u32()
     if (length := cursor.u32()) > STORED_RESULTS_BYTES_MAX:
-        raise cursor.damage(f"answers of {length} bytes")
-    answers = cursor.take(length)
+        raise cursor.damage(f"results of {length} bytes")
+    results = cursor.take(length)
     cursor.expect_end("a transaction's keys")
-    return Keyed(forward, client, stamp_ms, is_abandoned, answers, table_bytes_max)
+    return Keyed(forward, client, stamp_ms, is_abandoned, results, table_bytes_max)
 
 
 @dataclass(slots=True)
 class Forwarding:
-    """The remembered forwarding keys of one node. ``number`` is the number of its last forwarded transaction."""
+    """The retained forwarding keys of one node. ``number`` is the number of its last forwarded transaction."""
 
     incarnation: int = 0
     resolved_below: int = 0
     number: int = 0
     #: Maps sequences of forwarding keys to their transactions.
-    kept: dict[int, Kept] = field(default_factory=dict)
+    entries: dict[int, KeyEntry] = field(default_factory=dict)
     bytes: int = 0
 
-    def forget_below(self, sequence: int) -> None:
+    def evict_below(self, sequence: int) -> None:
         if sequence <= self.resolved_below:
             return
         self.resolved_below = sequence
-        for resolved in [each for each in self.kept if each < sequence]:
-            self.bytes -= KEY_BYTES + len(self.kept.pop(resolved).answers)
+        for resolved in [each for each in self.entries if each < sequence]:
+            self.bytes -= KEY_BYTES + len(self.entries.pop(resolved).results)
 
 
 @dataclass(slots=True)
 class KeyTable:
-    """The remembered keys of applied transactions."""
+    """The retained keys of applied transactions."""
 
     #: Forward keys, by the node that forwarded.
     forwarding: dict[int, Forwarding] = field(default_factory=dict)
     #: Idempotency keys by their text, the oldest first.
-    clients: dict[str, KeptForClient] = field(default_factory=dict)
+    clients: dict[str, ClientKeyEntry] = field(default_factory=dict)
     client_bytes: int = 0
 
     @property
     def forward_keys(self) -> int:
-        return sum(len(forwarding.kept) for forwarding in self.forwarding.values())
+        return sum(len(forwarding.entries) for forwarding in self.forwarding.values())
 
-    def note(self, keyed: Keyed, index: int, number: int) -> None:
+    def record(self, keyed: Keyed, index: int, number: int) -> None:
         """Record the keys of an applied transaction, and evict older keys beyond the limits."""
-        kept = Kept(index, number, keyed.is_abandoned, keyed.answers)
+        entry = KeyEntry(index, number, keyed.is_abandoned, keyed.results)
         if keyed.client is not None:
             self._record_client(
-                keyed.client, KeptForClient(keyed.stamp_ms, kept), keyed.table_bytes_max
+                keyed.client, ClientKeyEntry(keyed.stamp_ms, entry), keyed.table_bytes_max
             )
         if keyed.forward is not None:
             self._record_forward(
-                keyed.forward, kept, min(FORWARD_KEYS_BYTES_MAX, keyed.table_bytes_max // 2)
+                keyed.forward, entry, min(FORWARD_KEYS_BYTES_MAX, keyed.table_bytes_max // 2)
             )
 
-    def _record_client(self, key: str, kept: KeptForClient, bytes_max: int) -> None:
+    def _record_client(self, key: str, entry: ClientKeyEntry, bytes_max: int) -> None:
         if key in self.clients:
             return
-        self._add_client(key, kept)
+        self._add_client(key, entry)
         while len(self.clients) > CLIENT_KEYS_MAX or self.client_bytes > bytes_max:
             oldest = next(iter(self.clients))
-            if kept.stamp_ms - self.clients[oldest].stamp_ms < CLIENT_KEY_AGE_MS_MIN:
+            if entry.stamp_ms - self.clients[oldest].stamp_ms < CLIENT_KEY_AGE_MS_MIN:
                 break
             evicted = self.clients.pop(oldest)
             self.client_bytes -= _client_bytes(oldest, evicted)
 
-    def _add_client(self, key: str, kept: KeptForClient) -> None:
-        self.clients[key] = kept
-        self.client_bytes += _client_bytes(key, kept)
+    def _add_client(self, key: str, entry: ClientKeyEntry) -> None:
+        self.clients[key] = entry
+        self.client_bytes += _client_bytes(key, entry)
 
-    def _record_forward(self, key: ForwardKey, kept: Kept, bytes_max: int) -> None:
+    def _record_forward(self, key: ForwardKey, entry: KeyEntry, bytes_max: int) -> None:
         forwarding = self.forwarding.setdefault(key.node, Forwarding())
         if key.incarnation < forwarding.incarnation:
             return
         if key.incarnation > forwarding.incarnation:
             forwarding = self.forwarding[key.node] = Forwarding(key.incarnation)
-        forwarding.number = kept.number
-        forwarding.forget_below(key.resolved_below)
-        if key.sequence >= forwarding.resolved_below and key.sequence not in forwarding.kept:
-            forwarding.kept[key.sequence] = kept
-            forwarding.bytes += KEY_BYTES + len(kept.answers)
-        while len(forwarding.kept) > FORWARD_KEYS_MAX or forwarding.bytes > bytes_max:
-            forwarding.forget_below(min(forwarding.kept) + 1)
+        forwarding.number = entry.number
+        forwarding.evict_below(key.resolved_below)
+        if key.sequence >= forwarding.resolved_below and key.sequence not in forwarding.entries:
+            forwarding.entries[key.sequence] = entry
+            forwarding.bytes += KEY_BYTES + len(entry.results)
+        while len(forwarding.entries) > FORWARD_KEYS_MAX or forwarding.bytes > bytes_max:
+            forwarding.evict_below(min(forwarding.entries) + 1)
         if len(self.forwarding) > FORWARDING_NODES_MAX:
             # Evict the node whose last transaction is oldest, breaking ties by lowest id.
             del self.forwarding[
@@ -168,8 +168,8 @@ class KeyTable:
             ]
 
 
-def _client_bytes(key: str, kept: KeptForClient) -> int:
-    return KEY_BYTES + len(key.encode()) + len(kept.transaction.answers)
+def _client_bytes(key: str, entry: ClientKeyEntry) -> int:
+    return KEY_BYTES + len(key.encode()) + len(entry.transaction.results)
 
 
 def read_key_table(cursor: Cursor) -> KeyTable:
@@ -180,18 +180,18 @@ def read_key_table(cursor: Cursor) -> KeyTable:
         forwarding = Forwarding(cursor.u64(), cursor.u64(), cursor.u64())
         for _ in range(cursor.u32()):
             sequence = cursor.u64()
-            forwarding.kept[sequence] = kept = _read_kept(cursor)
-            forwarding.bytes += KEY_BYTES + len(kept.answers)
+            forwarding.entries[sequence] = entry = _read_key_entry(cursor)
+            forwarding.bytes += KEY_BYTES + len(entry.results)
         table.forwarding[node] = forwarding
     clients = []
     for _ in range(cursor.u32()):
-        key, kept = cursor.text32(), _read_kept(cursor)
-        clients.append((key, KeptForClient(cursor.u64(), kept)))
+        key, entry = cursor.text32(), _read_key_entry(cursor)
+        clients.append((key, ClientKeyEntry(cursor.u64(), entry)))
     for key, client in sorted(clients, key=lambda each: each[1].transaction.number):
         table._add_client(key, client)
     cursor.expect_end("the keys")
     return table
 
 
-def _read_kept(cursor: Cursor) -> Kept:
-    return Kept(cursor.u64(), cursor.u64(), cursor.flag(), cursor.take(cursor.u32()))
+def _read_key_entry(cursor: Cursor) -> KeyEntry:
+    return KeyEntry(cursor.u64(), cursor.u64(), cursor.flag(), cursor.take(cursor.u32()))

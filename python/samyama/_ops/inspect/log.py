@@ -211,13 +211,13 @@ class _LogReader:
                 break
             if segment.sealed:
                 raise Damage(segment.file, at, "found records after the seal")
-            self._note(segment, record)
+            self._apply_record(segment, record)
             segment.records.append(record)
             at += head.extent
             self.sequence += 1
             segment.end, segment.sealed = at, record.kind is Kind.seal
 
-    def _note(self, segment: Segment, record: Record) -> None:
+    def _apply_record(self, segment: Segment, record: Record) -> None:
         groups = self.log.groups
         group = groups.get(record.group)
         if record.kind is Kind.forget:
@@ -271,7 +271,7 @@ class _LogReader:
         raise Damage(
             segment.file,
             at,
-            f"record {expected} has the wrong checksum, and no block of it is missing: its bytes have changed",
+            f"record {expected} has the wrong checksum, but no block of it is missing: it is corrupt",
         )
 
     def _reject_head(self, segment: Segment, head: Head) -> None:

@@ -10,7 +10,7 @@ import msgspec
 from samyama._ops.inspect.entry import Header, Proposal, Transaction, read_body
 from samyama._ops.inspect.records import Leader
 
-__all__ = ["Collector", "Parts", "Standing"]
+__all__ = ["Collector", "Parts", "PartStatus"]
 
 
 class Parts(msgspec.Struct, frozen=True):
@@ -20,7 +20,7 @@ class Parts(msgspec.Struct, frozen=True):
     bodies: tuple[bytes, ...]
 
 
-class Standing(Enum):
+class PartStatus(Enum):
     """Why a part makes no transactions visible: more parts must follow, or it is out of sequence."""
 
     waits = "waits"
@@ -37,14 +37,14 @@ class Collector:
     def drop(self) -> None:
         self.header, self.bodies = None, []
 
-    def see(self, leader: Leader) -> None:
-        """Note the leader of the next entry. Drops parts from an earlier leader: they can never be completed."""
+    def observe_leader(self, leader: Leader) -> None:
+        """Record the leader of the next entry. Drops parts from an earlier leader: they can never be completed."""
         if self.header is not None and self.header.epoch.leader != leader:
             self.drop()
 
     def take(
         self, proposal: Proposal, file: Path | str = "", offset: int = 0
-    ) -> tuple[Transaction, ...] | Standing:
+    ) -> tuple[Transaction, ...] | PartStatus:
         """Return the transactions that become visible with this proposal, or why none do. Raises: Damage."""
         if proposal.is_whole:
             self.drop()
@@ -53,10 +53,10 @@ class Collector:
             self.header, self.bodies = proposal.header, []
         if self.header != proposal.header or len(self.bodies) != proposal.part:
             self.drop()
-            return Standing.misplaced
+            return PartStatus.misplaced
         self.bodies.append(proposal.body)
         if len(self.bodies) < proposal.header.parts:
-            return Standing.waits
+            return PartStatus.waits
         body = b"".join(self.bodies)
         self.drop()
         return read_body(proposal.header, body, file, offset)

@@ -20,9 +20,9 @@ from samyama._ops.inspect.entry import (
     read_membership,
     read_proposal,
 )
-from samyama._ops.inspect.keys import Kept, Keyed
+from samyama._ops.inspect.keys import Keyed, KeyEntry
 from samyama._ops.inspect.log import GroupLog, Log
-from samyama._ops.inspect.parts import Collector, Standing
+from samyama._ops.inspect.parts import Collector, PartStatus
 from samyama._ops.inspect.records import (
     SYSTEM,
     Entry,
@@ -68,7 +68,7 @@ def describe_damage(damage: Damage) -> dict[str, Any]:
 
 
 #: A membership, or a proposal with the transactions that become visible with it.
-Payload = Membership | tuple[Proposal, tuple[Transaction, ...] | Standing]
+Payload = Membership | tuple[Proposal, tuple[Transaction, ...] | PartStatus]
 
 
 class _PayloadReader:
@@ -81,14 +81,14 @@ class _PayloadReader:
     def read(self, entry: Entry, record: Record) -> Payload | None:
         """Return the payload of the entry in a record, or None if it is blank. Raises: Damage."""
         offset, parts = record.offset, self._parts[record.group]
-        parts.see(entry.id.leader)
+        parts.observe_leader(entry.id.leader)
         if entry.kind is EntryKind.membership:
             return read_membership(entry.payload, self._file, offset)
         if entry.kind is EntryKind.blank or not entry.payload:
             return None
         proposal = read_proposal(entry.payload, self._file, offset)
         taken = parts.take(proposal, self._file, offset)
-        if record.group == SYSTEM and not isinstance(taken, Standing):
+        if record.group == SYSTEM and not isinstance(taken, PartStatus):
             taken = tuple(replace(txn, effects=tuple(map(_redact, txn.effects))) for txn in taken)
         return proposal, taken
 
@@ -159,7 +159,7 @@ def _payload_document(payload: Payload | None) -> Any:
         return plain(payload)
     proposal, transactions = payload
     document = {**plain(proposal.header), "what": "Proposal", "part": proposal.part}
-    if isinstance(transactions, Standing):
+    if isinstance(transactions, PartStatus):
         return document | {"standing": transactions.value, "body_bytes": len(proposal.body)}
     return document | {"transactions": plain(transactions)}
 
@@ -222,12 +222,12 @@ def _entry_lines(
         yield f"{_place(record, batch)} entry      {_of_group(record)}{entry.id}: {damage.what}"
         return
     transactions: tuple[Transaction, ...] = ()
-    if isinstance(payload, tuple) and not isinstance(payload[1], Standing):
+    if isinstance(payload, tuple) and not isinstance(payload[1], PartStatus):
         transactions = payload[1]
     # Names are also learnt from entries that are not shown.
     for transaction in transactions:
         for effect in transaction.effects:
-            names.note(effect)
+            names.record(effect)
     if not inside:
         return
     yield f"{_place(record, batch)} entry      {_of_group(record)}{entry.id} {_summary(entry, payload)}"
@@ -254,9 +254,9 @@ def _summary(entry: Entry, payload: Payload | None) -> str:
     words = [f"transaction {numbers}"]
     if not proposal.is_whole:
         words[0] = f"part {proposal.part + 1} of {header.parts} of {words[0]}"
-    if transactions is Standing.misplaced:
+    if transactions is PartStatus.misplaced:
         words.append("earlier parts missing")
-    if not isinstance(transactions, Standing):
+    if not isinstance(transactions, PartStatus):
         words.append(f"{sum(len(transaction.effects) for transaction in transactions)} effects")
         if count := sum(transaction.keyed is not None for transaction in transactions):
             words.append(f"{count} with keys")
@@ -271,7 +271,7 @@ def _show_keyed(keyed: Keyed) -> str:
         words.append(f"key `{keyed.client}` of {_show_time(keyed.stamp_ms)}")
     if keyed.forward is not None:
         words.append(f"forwarding key {keyed.forward}")
-    return ", ".join([*words, f"answers of {len(keyed.answers)} bytes"])
+    return ", ".join([*words, f"results of {len(keyed.results)} bytes"])
 
 
 def _show_time(ms: int) -> str:
@@ -282,7 +282,7 @@ def _show_time(ms: int) -> str:
 
 
 def state_document(state: SnapshotState) -> dict[str, Any]:
-    """Return the state of a snapshot for JSON, with the sizes of answers and parts instead of their bytes."""
+    """Return the state of a snapshot for JSON, with the sizes of results and parts instead of their bytes."""
     parts, keys = state.parts, state.keys
     return {
         "applied": state.applied,
@@ -297,25 +297,25 @@ def state_document(state: SnapshotState) -> dict[str, Any]:
                 "resolved_below": forwarding.resolved_below,
                 "transaction": forwarding.number,
                 "kept": {
-                    str(sequence): _kept_document(kept)
-                    for sequence, kept in forwarding.kept.items()
+                    str(sequence): _key_entry_document(entry)
+                    for sequence, entry in forwarding.entries.items()
                 },
             }
             for node, forwarding in keys.forwarding.items()
         ],
         "client_keys": {
-            key: {"stamp_ms": client.stamp_ms, **_kept_document(client.transaction)}
+            key: {"stamp_ms": client.stamp_ms, **_key_entry_document(client.transaction)}
             for key, client in keys.clients.items()
         },
     }
 
 
-def _kept_document(kept: Kept) -> dict[str, Any]:
+def _key_entry_document(entry: KeyEntry) -> dict[str, Any]:
     return {
-        "index": kept.index,
-        "transaction": kept.number,
-        "is_abandoned": kept.is_abandoned,
-        "answers_bytes": len(kept.answers),
+        "index": entry.index,
+        "transaction": entry.number,
+        "is_abandoned": entry.is_abandoned,
+        "results_bytes": len(entry.results),
     }
 
 

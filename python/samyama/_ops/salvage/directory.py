@@ -76,7 +76,7 @@ class Salvage(msgspec.Struct, frozen=True, kw_only=True):
 
 
 @dataclass(slots=True)
-class _Kept:
+class _RecoveredGroup:
     """A group's newest intact snapshot, and the entries that follow it."""
 
     records: GroupRecords
@@ -181,11 +181,11 @@ def _not_in_use(source: Path) -> Iterator[None]:
 
 def _keep(
     snapshots: Path, records: GroupRecords, identity: Identity, damages: list[str], note: Progress
-) -> _Kept:
+) -> _RecoveredGroup:
     """Find what a group keeps, and add what is wrong with its snapshots to ``damages``."""
     files = snapshot_files(snapshots)
     index_max = max([records.index_max, *(int(file.name.split("-")[1], 16) for file in files)])
-    kept = _Kept(records, None, None, [], index_max)
+    kept = _RecoveredGroup(records, None, None, [], index_max)
     for file in files:
         try:
             with open_snapshot(file) as snapshot:
@@ -207,7 +207,7 @@ def _keep(
 
 
 def _repair(
-    kept: dict[int, _Kept], source: Path, node: int, is_member: bool
+    kept: dict[int, _RecoveredGroup], source: Path, node: int, is_member: bool
 ) -> tuple[list[SalvagedDatabase], int]:
     """Append the entries that let the node open the recovered data. Return the report and the highest group id ever
     used.
@@ -216,8 +216,8 @@ def _repair(
     system = kept[SYSTEM]
     graph = _graph(system, source)
     if is_system_lost := not graph.labelled("Cluster"):
-        kept[SYSTEM] = _Kept(system.records, None, None, [], system.index_max)
-        system = _Kept(system.records, None, None, _initial_entries(), -1)
+        kept[SYSTEM] = _RecoveredGroup(system.records, None, None, [], system.index_max)
+        system = _RecoveredGroup(system.records, None, None, _initial_entries(), -1)
         graph = _graph(system, source)
     databases = list(_report(kept, graph))
     kept[SYSTEM] = system
@@ -248,21 +248,21 @@ def _initial_entries() -> list[Entry]:
         return read_log(Path(directory, "log")).groups[SYSTEM].entries
 
 
-def _graph(kept: _Kept, source: Path) -> Graph:
+def _graph(kept: _RecoveredGroup, source: Path) -> Graph:
     replay = Replay(Graph(), None) if kept.snapshot is None else Replay.of_snapshot(kept.snapshot)
     for entry in kept.entries:
         replay.apply(entry, source / "log")
     return replay.graph
 
 
-def _report(kept: dict[int, _Kept], system: Graph) -> Iterator[SalvagedDatabase]:
+def _report(kept: dict[int, _RecoveredGroup], system: Graph) -> Iterator[SalvagedDatabase]:
     names = {group: name for name, group in groups_in(system).items()}
     listed = {
         properties["name"]: properties
         for properties in (system.labelled("Database") | system.labelled("Alias")).values()
     }
     for group in sorted({*kept, *names}):
-        recovered = kept.get(group, _Kept(GroupRecords(), None, None, [], -1))
+        recovered = kept.get(group, _RecoveredGroup(GroupRecords(), None, None, [], -1))
         name, last = names.get(group), None if recovered.last is None else recovered.last.index
         if name is None and recovered.index_max < 0:
             continue  # It was dropped.
@@ -283,7 +283,7 @@ def _report(kept: dict[int, _Kept], system: Graph) -> Iterator[SalvagedDatabase]
         )
 
 
-def _members(kept: dict[int, _Kept]) -> list[Member]:
+def _members(kept: dict[int, _RecoveredGroup]) -> list[Member]:
     """Return the members in all memberships that are kept."""
     known = []
     # `system` has the newest addresses, so it comes last.
@@ -295,14 +295,16 @@ def _members(kept: dict[int, _Kept]) -> list[Member]:
     return [member for membership in known for member in membership.members]
 
 
-def _sole_voter(kept: dict[int, _Kept], node: int) -> bytes:
+def _sole_voter(kept: dict[int, _RecoveredGroup], node: int) -> bytes:
     """Encode a membership of this node alone, with its last known addresses."""
     own = [member for member in _members(kept) if member.id == node]
     addresses = (own[-1].peer, own[-1].bolt, own[-1].http) if own else ("", "", "")
     return _core.encode_sole_voter(node, *addresses)
 
 
-def _build(target: Path, identity: Identity, groups: dict[int, _Kept], last_group: int) -> None:
+def _build(
+    target: Path, identity: Identity, groups: dict[int, _RecoveredGroup], last_group: int
+) -> None:
     logs = {}
     saved = {group: kept for group, kept in groups.items() if kept.last is not None}
     target.parent.mkdir(parents=True, exist_ok=True)

@@ -58,7 +58,7 @@ class GroupRecords:
         self.following.pop(last, None)
         self.last, self.is_last_certain = last, True
 
-    def note(self, record: Record) -> None:
+    def apply(self, record: Record) -> None:
         match record.kind, record.value:
             case Kind.entry, Entry(id=id) as entry:
                 # One leader never has two entries with the same index, whatever records are missing.
@@ -144,7 +144,7 @@ class _Scan:
             if is_new or record.kind is Kind.forget:
                 self.groups[record.group] = GroupRecords()
             seen.add(record.group)
-            self.groups.setdefault(record.group, GroupRecords(is_last_certain=False)).note(record)
+            self.groups.setdefault(record.group, GroupRecords(is_last_certain=False)).apply(record)
             if is_intact and is_sealed:
                 self.groups = {
                     group: records for group, records in self.groups.items() if group in seen

@@ -26,7 +26,7 @@ from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.archive import layout, retention
 from samyama._transfer.archive.follower import Diverged, Follower, Policy, check_snapshot
 from samyama._transfer.archive.layout import SYSTEM, Database, Progress, SnapshotFile, Timeline
-from samyama._transfer.archive.sources import Report, Source, ask
+from samyama._transfer.archive.sources import Report, Source, request_report
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.download import Download, download_catalog
 from samyama._transfer.errors import BackupDamaged
@@ -107,8 +107,8 @@ class Archiver:
     def _first_report(self) -> Report:
         for member in self._members[:-1]:
             with suppress(Unavailable):
-                return ask(member, {})
-        return ask(self._members[-1], {})
+                return request_report(member, {})
+        return request_report(self._members[-1], {})
 
     def run(self, stop: threading.Event, until_complete_s: float | None = None) -> bool:
         """Run until ``stop`` is set, plus one round. Returns whether everything from before the start is archived.
@@ -189,7 +189,9 @@ class Archiver:
             # Nodes have no metrics for a stopped database, so `system`, which lists it, raises the alert.
             archived[SYSTEM] = 0
         reports = pool.map(
-            lambda member: self._attempt(f"node {member.id}", lambda: ask(member, archived)),
+            lambda member: self._attempt(
+                f"node {member.id}", lambda: request_report(member, archived)
+            ),
             self._members,
         )
         valid = [report for report in reports if report is not None and report.cluster == self._id]

@@ -12,7 +12,7 @@ from samyama._transfer.archive.layout import Database
 from samyama._transfer.backup.cluster.graphs import HistoryRun
 from samyama.errors import Unavailable, Unreachable
 
-__all__ = ["Report", "Source", "ask", "fetch_run"]
+__all__ = ["Report", "Source", "request_report", "fetch_run"]
 
 #: A member that hangs delays each round by this.
 REPORT_TIMEOUT_S = 1.5
@@ -56,7 +56,7 @@ class _Response(msgspec.Struct):
 _DECODER = msgspec.json.Decoder(_Response)
 
 
-def ask(member: Member, archived: dict[Database, int]) -> Report:
+def request_report(member: Member, archived: dict[Database, int]) -> Report:
     """Tell a member the last archived transaction of each database. Raises: Rejected, Unavailable, Unreachable."""
     positions = {str(database): number for database, number in archived.items()}
     try:

@@ -27,7 +27,7 @@ import msgspec
 from samyama._cypher import plan as p
 from samyama._cypher.catalog import Catalog
 from samyama._cypher.planner.context import Context
-from samyama._cypher.planner.slots import is_drawn, slots_read
+from samyama._cypher.planner.slots import is_volatile, slots_read
 
 __all__ = ["apply"]
 
@@ -98,4 +98,4 @@ def _is_only_counted(
     if not all(a.function in ("min", "max") or a.distinct for a in others):
         return False
     expressions = [*keys, *(a.arguments for a in others)]
-    return not is_drawn(expressions) and not slots_read(expressions) & {hop.to, hop.relationship}
+    return not is_volatile(expressions) and not slots_read(expressions) & {hop.to, hop.relationship}

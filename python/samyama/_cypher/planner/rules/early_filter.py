@@ -21,7 +21,7 @@ from typing import TypeGuard
 
 from samyama._cypher import ast
 from samyama._cypher.planner.query_graph import type_names
-from samyama._cypher.planner.slots import is_drawing_call
+from samyama._cypher.planner.slots import is_volatile_call
 from samyama._cypher.semantic.aggregation import find_aggregate
 from samyama._cypher.semantic.signatures import CSV_POSITION
 from samyama._cypher.tree import conjuncts, joined, transform, walk
@@ -116,7 +116,7 @@ def _is_pure(root: ast.Node) -> bool:
     """Returns whether an expression has no pattern, subquery, random value or position of LOAD CSV."""
     return not any(
         isinstance(node, ast.PathPattern | ast.Subquery)
-        or is_drawing_call(node)
+        or is_volatile_call(node)
         or (isinstance(node, ast.Call) and node.name.lower() in CSV_POSITION)
         for node in walk(root)
     )

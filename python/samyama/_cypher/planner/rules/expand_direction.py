@@ -20,7 +20,7 @@ from collections.abc import Sequence
 from samyama._cypher.planner.estimates import Estimates
 from samyama._cypher.planner.query_graph import Relationship
 
-__all__ = ["cheapest", "cost", "way"]
+__all__ = ["cheapest", "cost", "orient"]
 
 #: The search for a shortest path costs more than a step between two bound nodes, but it seldom
 #: increases the number of rows.
@@ -68,7 +68,7 @@ def _hop(relationship: Relationship, from_left: bool, estimates: Estimates) -> f
     return fan_out * estimates.share_at(relationship, end) + 0.01 * fan_out
 
 
-def way(relationship: Relationship, bound: set[int]) -> tuple[int, int, str]:
+def orient(relationship: Relationship, bound: set[int]) -> tuple[int, int, str]:
     """Returns the slot where the step begins, the slot where it ends, and the direction in which it is followed."""
     if relationship.left in bound:
         return relationship.left, relationship.right, relationship.direction

@@ -27,7 +27,7 @@ from msgspec.structs import replace
 from samyama._cypher import plan as p
 from samyama._cypher.catalog import Catalog
 from samyama._cypher.planner.context import Context
-from samyama._cypher.planner.slots import is_drawn, slots_read, slots_written
+from samyama._cypher.planner.slots import is_volatile, slots_read, slots_written
 
 __all__ = ["apply"]
 
@@ -58,7 +58,9 @@ def _extreme(aggregation: p.Aggregation, catalog: Catalog) -> p.Operator | None:
         return None
     (extreme,) = aggregation.aggregates
     outer, inner = _split(aggregation.input)
-    if slots_read(aggregation.keys) & slots_written(inner) or is_drawn([inner, aggregation.keys]):
+    if slots_read(aggregation.keys) & slots_written(inner) or is_volatile(
+        [inner, aggregation.keys]
+    ):
         return None
     # With keys, a group of nodes without the property is a row too.
     ordered = _ordered(
@@ -102,7 +104,7 @@ def _ordered(
         )
         bounds = [bound for bound in (operator.lower, operator.upper) if bound is not None]
         fits = [key] == [p.Property(p.Slot(operator.slot), name) for name in operator.keys]
-        if fits and not any(others) and not is_drawn(bounds) and _is_one_row(operator.input):
+        if fits and not any(others) and not is_volatile(bounds) and _is_one_row(operator.input):
             return replace(operator, descending=descending)
     if not isinstance(operator, p.Projection | p.Filter | p.Expand):
         return None

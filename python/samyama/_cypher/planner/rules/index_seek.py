@@ -170,7 +170,7 @@ def _access(
         ]
         if not found:
             break
-        operator, predicate, value = min(found, key=lambda one: one[0] == "in")
+        operator, predicate, value = min(found, key=lambda candidate: candidate[0] == "in")
         covers.append(predicate)
         if operator == "in":
             # The length of a list is mostly unknown, and a seek is never much slower than a scan.

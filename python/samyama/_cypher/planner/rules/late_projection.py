@@ -23,7 +23,7 @@ import msgspec
 
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context
-from samyama._cypher.planner.slots import is_drawn, slots_read
+from samyama._cypher.planner.slots import is_volatile, slots_read
 
 __all__ = ["apply"]
 
@@ -60,7 +60,7 @@ def _divided(sort: p.Sort) -> tuple[p.Operator, p.Projection] | None:
     late = [
         (slot, expression)
         for slot, expression in columns
-        if slot not in needed and not isinstance(expression, _CHEAP) and not is_drawn(expression)
+        if slot not in needed and not isinstance(expression, _CHEAP) and not is_volatile(expression)
     ]
     if not late:
         return None

@@ -21,7 +21,7 @@ import msgspec
 
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context
-from samyama._cypher.planner.slots import is_drawn, slots_read, slots_written
+from samyama._cypher.planner.slots import is_volatile, slots_read, slots_written
 
 __all__ = ["apply"]
 
@@ -69,12 +69,12 @@ def _below(sort: p.Sort) -> p.Operator | None:
     at = sort.input
     while isinstance(at, p.Projection):
         made = dict(zip(at.slots, at.expressions, strict=True))
-        keys = [_put_in(key, made) for key in keys]
+        keys = [_substitute_slots(key, made) for key in keys]
         above.append(at)
         at = at.input
     if not isinstance(at, p.OptionalApply) or not _cannot_fail(at.right):
         return None
-    if slots_read(keys) & (set(at.slots) | slots_written(at.right)) or is_drawn(keys):
+    if slots_read(keys) & (set(at.slots) | slots_written(at.right)) or is_volatile(keys):
         return None
     cut = p.Sort(input=at.input, keys=keys, descending=sort.descending, limit=sort.limit)
     below: p.Operator = msgspec.structs.replace(at, input=cut)
@@ -83,7 +83,7 @@ def _below(sort: p.Sort) -> p.Operator | None:
     return msgspec.structs.replace(sort, input=below)
 
 
-def _put_in(key: p.Expression, made: dict[int, p.Expression]) -> p.Expression:
+def _substitute_slots(key: p.Expression, made: dict[int, p.Expression]) -> p.Expression:
     """Returns a sort key as it was before a projection, by replacing slots with their expressions.
 
     Only slots and properties are replaced. A larger expression that uses the projection's slots
@@ -92,7 +92,7 @@ def _put_in(key: p.Expression, made: dict[int, p.Expression]) -> p.Expression:
     if isinstance(key, p.Slot):
         return made.get(key.slot, key)
     if isinstance(key, p.Property):
-        return p.Property(_put_in(key.entity, made), key.key)
+        return p.Property(_substitute_slots(key.entity, made), key.key)
     if slots_read(key) & made.keys():
         # A random key stops the rule, so the sort stays where it is.
         return p.Function("rand", [])

@@ -23,7 +23,7 @@ import msgspec
 
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context
-from samyama._cypher.planner.slots import is_drawn, slots_read
+from samyama._cypher.planner.slots import is_volatile, slots_read
 
 __all__ = ["constants", "parts"]
 
@@ -63,7 +63,7 @@ def _kept(context: Context, expression: Any, changing: set[int] | None, slots: l
     """Replaces the largest possible parts. Without ``changing``, only constants are replaced."""
     if isinstance(expression, _LEAVES) or isinstance(getattr(expression, "entity", None), p.Slot):
         return expression
-    if isinstance(expression, _COSTLY) and not is_drawn(expression):
+    if isinstance(expression, _COSTLY) and not is_volatile(expression):
         used = slots_read(expression)
         is_constant = not used
         if is_constant or (changing is not None and not used & changing):

@@ -28,7 +28,7 @@ from msgspec.structs import replace
 
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context
-from samyama._cypher.planner.slots import is_drawn, slots_read
+from samyama._cypher.planner.slots import is_volatile, slots_read
 from samyama._cypher.planner.trees import conjunction, parts_of, transformed
 
 __all__ = ["apply"]
@@ -51,7 +51,7 @@ def apply(node: p.Distinct | p.Aggregation | p.Subplan, context: Context) -> Any
         case p.Aggregation():
             if not all(
                 a.distinct or a.function in ("min", "max") for a in node.aggregates
-            ) or is_drawn([node.keys, node.aggregates]):
+            ) or is_volatile([node.keys, node.aggregates]):
                 return None
             least = [a.arguments[0] for a in node.aggregates if a.function == "min"]
             seen = slots_read(
@@ -92,7 +92,7 @@ def _prune(operator: Any, seen: set[int], least: list[p.Expression], context: Co
     if not isinstance(operator, (*_THROUGH, p.Apply, p.OptionalApply)):
         return operator
     own: Any = replace(operator, input=None)
-    if is_drawn(own) or any(isinstance(part, _EFFECTS) for part in parts_of(own)):
+    if is_volatile(own) or any(isinstance(part, _EFFECTS) for part in parts_of(own)):
         return operator
     if isinstance(operator, p.Projection) and _is_about_paths(operator, seen):
         (slot,), (value,) = operator.slots, operator.expressions

@@ -91,7 +91,7 @@ def followed(
     while (step := expand_direction.cheapest(left, bound, estimates)) is not None:
         left.remove(step)
         if not {step.left, step.right} <= bound:
-            start, end, _ = expand_direction.way(step, bound)
+            start, end, _ = expand_direction.orient(step, bound)
             rows *= estimates.fan_out(step, start)
             total += rows
             rows *= estimates.share_at(step, end)

@@ -33,7 +33,7 @@ def client_config(context: Context) -> Iterator[Setting]:
 @procedure("dbms.listConfig", mode="DBMS")
 def list_config(context: Context, search_string: str = "") -> Iterator[Setting]:
     """The settings whose name contains the search string."""
-    for setting in sorted(context.call("samyama.settings"), key=lambda one: one["name"]):
+    for setting in sorted(context.call("samyama.settings"), key=lambda row: row["name"]):
         if search_string.lower() in setting["name"].lower():
             yield Setting(setting["name"], "", setting["value"])
 

@@ -83,7 +83,7 @@ def main() -> None:
         try:
             threading.Thread(target=_serve, args=(end, by_name, leftovers), daemon=True).start()
         except RuntimeError:
-            _refuse(end)
+            _reject(end)
 
 
 def _load(modules: Sequence[str]) -> tuple[dict[str, UserCode], str]:
@@ -140,7 +140,7 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Left
             try:
                 name, values, database_uuid = channel.receive()
             except MemoryError:
-                _refuse(end)
+                _reject(end)
                 return
             with closing(checked_rows(by_name[name], request, values, database_uuid)) as rows:
                 send(_last_request(rows, request))
@@ -148,7 +148,7 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Left
         end.sendall(RETURNED)
 
 
-def _refuse(end: socket.socket) -> None:
+def _reject(end: socket.socket) -> None:
     """Fails a call whose arguments, or the stack of whose thread, would exceed the memory limit."""
     with end, suppress(ConnectionError):
         Channel(end).send(OutOfMemory())

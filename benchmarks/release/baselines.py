@@ -12,9 +12,9 @@ import time
 from collections.abc import Callable
 from contextlib import closing
 
-__all__ = ["YARDSTICKS", "echo_us", "median_us", "sqlite_read_us"]
+__all__ = ["BASELINES", "echo_us", "median_us", "sqlite_read_us"]
 
-YARDSTICKS = {
+BASELINES = {
     "flush": "4 KiB made durable on this disk",
     "echo": "128-byte loopback round trip",
     "sqlite": "SQLite's point read from Python",

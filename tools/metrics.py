@@ -135,7 +135,7 @@ def repeated_places(files: Files) -> list[str]:
 
 
 def report(files: Files) -> Iterator[tuple[str, str]]:
-    """Yields the name and the value of each figure."""
+    """Yields the name and the value of each metric."""
     for crate in sorted({path.split("/")[1] for path in files if path.startswith("crates/")}):
         if sizes := [len(cycle) for cycle in modules.cycles(files, crate)]:
             yield f"import cycles in crates/{crate}", f"{len(sizes)}, of {sizes} top-level modules"
