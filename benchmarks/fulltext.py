@@ -129,7 +129,7 @@ def measure_fulltext(count: int) -> Iterator[str]:
 
 @click.command()
 @click.option(
-    "--count", default=20_000, type=click.IntRange(1), show_default=True, help="Of texts."
+    "--count", default=20_000, type=click.IntRange(1), show_default=True, help="Document count."
 )
 def main(count: int) -> None:
     """Measure a full-text index against the library tantivy."""

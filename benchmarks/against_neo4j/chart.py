@@ -1,4 +1,4 @@
-"""Draws the README's chart from the table in ``docs/against_neo4j.md``, and prints the measurements that the README quotes.
+"""Draws the README's chart from the table in ``docs/against_neo4j.md``, and prints the numbers that the README quotes.
 
 If JSON reports of ``make bench NAME=neo4j`` are given, their results replace that table first.
 """

@@ -4,7 +4,7 @@
 //! A node keeps these times for its newest entries in a ring buffer, so that operators can see where the time
 //! of a write goes (`/log/INDEX`, `make demo`). Only a leader has the times of followers. A stage is recorded
 //! once for a whole batch, so the cost does not grow with the number of entries in it. All times are from
-//! this node's clock. A follower answers after its own flush, and its time is when that response arrived
+//! this node's clock. A follower replies after its own flush, and its time is when that response arrived
 //! here.
 
 use std::collections::VecDeque;

@@ -13,7 +13,7 @@
 //! cluster gets its first database only when all members have connected to each other.
 //!
 //! If the last committed membership does not contain a node, and the node's id is not higher than the highest
-//! id ever used, the node was removed permanently. It is told so when it connects. It can neither vote nor be
+//! id ever used, the node was removed permanently. It is notified when it connects. It can neither vote nor be
 //! elected, so it cannot disturb the cluster.
 //!
 //! Each group has a membership, because each has its own members. The connections to peers consult the
@@ -61,7 +61,7 @@ struct MembershipTable {
     /// The incarnations in all memberships seen so far. An incarnation is a fact about a disk, so it is true
     /// even if the entry is never committed.
     incarnations: BTreeMap<MemberId, u64>,
-    /// The nodes at whose address another incarnation has answered the last call.
+    /// The nodes at whose address another incarnation responded to the last call.
     rejected: BTreeSet<MemberId>,
     /// The message of a peer which knows that this node was removed.
     removal: Option<String>,
@@ -179,7 +179,7 @@ impl ClusterMembership {
         }
     }
 
-    /// Returns whether another incarnation has answered the last call to a node.
+    /// Returns whether another incarnation responded to the last call to a node.
     pub(crate) fn is_rejected(&self, id: MemberId) -> bool {
         self.state.lock().rejected.contains(&id)
     }

@@ -397,7 +397,7 @@ impl RaftProcess {
         self.inner.cluster_membership.membership_state()
     }
 
-    /// Returns whether a node with another disk has answered the last call to a member.
+    /// Returns whether a node with another disk responded to the last call to a member.
     pub fn is_rejected(&self, member: MemberId) -> bool {
         self.inner.cluster_membership.is_rejected(member)
     }

@@ -378,7 +378,7 @@ fn changes_that_would_lose_quorum_are_rejected() {
     let why = change(&cluster, &Change::Add { id: 2, address: NodeAddress::default() }).unwrap_err();
     assert!(why.contains("is already a voting member"), "{why}");
     cluster.crash(others[0]);
-    // This works immediately, because the leader asks the nodes whether they answer.
+    // This works immediately, because the leader probes the nodes.
     let why = change(&cluster, &Change::Remove { id: others[1] }).unwrap_err();
     assert!(why.contains(&format!("node {} does not respond: bring it back first", others[0])), "{why}");
     assert_eq!(members(&cluster, leader), (vec![1, 2, 3], vec![]));

@@ -154,7 +154,7 @@ fn end(cluster: &Arc<Cluster>, victims: &[MemberId], how: End) {
     }
 }
 
-/// Waits until a node has crashed because of its disk, and starts it again. Gives up if it does not crash.
+/// Waits until a node has crashed because of its disk, and starts it again. Times out if it does not crash.
 fn start_when_down(cluster: &Arc<Cluster>, victim: MemberId) {
     let (cluster, timeout) = (Arc::clone(cluster), cluster.world.delay(Duration::from_secs(1)));
     let world = Arc::clone(&cluster.world);

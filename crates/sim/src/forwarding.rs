@@ -127,7 +127,7 @@ impl ForwardMember {
 }
 
 /// If this member's own writer does not know the outcome, it can only be found out with a key. Without one, the
-/// client is told that the outcome is unknown.
+/// client gets an unknown outcome.
 fn local_outcome(attempt_error: AttemptError<ClientOutcome>, has_key: bool) -> AttemptError<ClientOutcome> {
     if attempt_error == AttemptError::Unknown && !has_key {
         AttemptError::Final(ClientOutcome::Unknown)

@@ -245,7 +245,7 @@ impl Network {
         }));
     }
 
-    /// Lets a node answer a request.
+    /// Has a node handle a request.
     async fn serve(
         self: &Arc<Self>,
         process: &Arc<SimProcess>,

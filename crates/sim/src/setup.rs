@@ -238,7 +238,7 @@ pub enum Fault {
     PowerLossEverywhere,
     /// A node crashes during a disk operation, with or without a power failure.
     CrashInsideCall,
-    /// A node is told to stop. It may transfer leadership first.
+    /// A node shuts down gracefully. It may transfer leadership first.
     Stop,
     /// A node pauses for a while, as after SIGSTOP.
     Pause,

@@ -11,7 +11,7 @@ const SEEDS_MAX: u64 = 100;
 const NOT_DURABLE: [&str; 4] =
     ["durable on a majority", "votes never go back", "does not start", "would not start"];
 
-/// Parts of the messages for a write that was done twice, or was done although its client was told otherwise.
+/// Parts of the messages for a write that was done twice, or was done although it was reported as failed.
 const DONE_TWICE_OR_DENIED: [&str; 9] = [
     " times",
     "certainly failed",

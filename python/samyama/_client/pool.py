@@ -68,7 +68,7 @@ class Pool:
         raise next(busy, Unreachable("; ".join(map(str, failures))))
 
     def release(self, connection: Connection) -> None:
-        """Take back a connection that has no open result or transaction."""
+        """Release a connection that has no open result or transaction."""
         connection.idle_since = time.monotonic()
         with self._lock:
             idle = self._idle[connection.server]

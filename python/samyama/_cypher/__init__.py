@@ -1,7 +1,7 @@
 """The Cypher front end: it compiles the text of one statement to a plan, which the Rust executor runs.
 
 The engine calls :func:`compile` when its plan cache (``crates/session/src/compile/plan_cache``) has no plan
-for a text. The text passes through these modules in this order:
+for a query. The text passes through these modules in this order:
 
     text
       | lexer.py      splits the text into tokens

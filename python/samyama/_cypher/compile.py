@@ -1,4 +1,4 @@
-"""Compiles a text to the bytes of a plan. The engine calls :func:`compile`."""
+"""Compiles a query to the bytes of a plan. The engine calls :func:`compile`."""
 
 from __future__ import annotations
 

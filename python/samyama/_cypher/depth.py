@@ -4,7 +4,7 @@ The front end processes a query by recursion, with about fifteen calls for each 
 thousand calls would therefore reject a query with sixty nested parentheses.
 
 The limit applies to all threads of the process, and Samyama may be embedded in another program. So the limit is
-raised only for a text that has reached it, and only while that text is being processed.
+raised only for a query that has reached it, and only while that text is being processed.
 
 The higher limit is safe. Calls from Python to Python use no space on the thread's native stack, and the parser
 rejects texts that nest deeper than ``DEPTH_MAX``.

@@ -1,4 +1,4 @@
-"""Splits a text into tokens with one regular expression.
+"""Splits a query into tokens with one regular expression.
 
 The tokens are parallel lists of kinds, values and positions. Positions count characters. Keywords
 are ordinary names: Cypher reserves none, so the parser decides by context whether a name is a
@@ -118,7 +118,7 @@ class Tokens:
 
 
 def tokenize(text: str) -> Tokens:
-    """Returns all tokens of a text; the last one is an end token.
+    """Returns all tokens of a query; the last one is an end token.
 
     Raises: CypherError: a character, number or escape is not part of Cypher, or a string or comment
     is not closed.

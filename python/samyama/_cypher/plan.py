@@ -950,7 +950,7 @@ class RunOnGraph(Operator_, tag="RunOnGraph", frozen=True):
     slots: list[int]
     #: The statement changes its graph.
     writes: bool = False
-    #: The answer is the same for every input row.
+    #: The result is the same for every input row.
     once: bool = False
 
 

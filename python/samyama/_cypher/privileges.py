@@ -128,7 +128,7 @@ PRIVILEGES = tuple(_read(line) for line in _TABLE.strip().replace("| |", "|  |")
 
 
 def find(words: str) -> tuple[int, list[Privilege]]:
-    """Finds the privileges that a text in upper case begins with.
+    """Finds the privileges that an uppercase string begins with.
 
     Returns the number of words that name them, and all privileges that these words can mean. ``ALL`` means one on
     graphs, one on databases and one on the DBMS. The longest match wins: ``CREATE USER`` is not ``CREATE``.

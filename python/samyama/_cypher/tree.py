@@ -51,8 +51,8 @@ def _inner(kind: type) -> tuple[str, ...]:
 class _LiteralKey:
     """A literal as a part of a signature: equal to every literal of the same type and value.
 
-    The comparison notes when its result depends on the value of a stripped literal, because the plan may then not be
-    used for a text with other values.
+    The comparison records when its result depends on the value of a stripped literal, because the plan may then not be
+    used for a query with other values.
     """
 
     __slots__ = ("node",)

@@ -33,13 +33,13 @@ class Random(msgspec.Struct, frozen=True):
 
 
 class Text(msgspec.Struct, frozen=True):
-    """The same text in every request."""
+    """The same string in every request."""
 
     text: str
 
 
 class TextBytes(msgspec.Struct, frozen=True):
-    """A text of this length, the same in every request."""
+    """A string of this length, the same in every request."""
 
     length: int
 

@@ -70,7 +70,7 @@ class TableReader:
     Raises:
         ValueError: The arguments conflict, or no column can hold a value.
         SamyamaError: The server rejects the login, the query or the transaction.
-        ConnectionError: No member answers.
+        ConnectionError: No member is reachable.
 
     Examples:
         >>> reader = TableReader(Server(cluster.uri), query="UNWIND [1, 2] AS a RETURN a, -a AS b")

@@ -53,7 +53,7 @@ class TableWriter:
         ValueError: The statement returns rows, has parameters other than ``$rows``, or has ``USE`` and is not
             idempotent; or ``batch_rows`` is below 1.
         SamyamaError: The server rejects the login or the statement.
-        ConnectionError: No member answers.
+        ConnectionError: No member is reachable.
 
     Examples:
         >>> import pyarrow
@@ -138,7 +138,7 @@ class TableWriter:
 
 
 class _Connection(ExitStack):
-    """Sends a statement until it is answered. After a failure it connects to the next member."""
+    """Sends a statement until it gets a response. After a failure it connects to the next member."""
 
     def __init__(self, server: Server, members: tuple[str, ...]) -> None:
         super().__init__()

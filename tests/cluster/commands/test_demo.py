@@ -22,7 +22,7 @@ def test_the_demo_succeeds_and_cleans_up() -> None:
     )
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-1000:]
     assert "\x1b" not in done.stdout, "a pipe gets plain text"
-    assert "missing now: 0, doubled: 0" in done.stdout
+    assert "missing now: 0, duplicated: 0" in done.stdout
     assert not done.stderr, done.stderr
     for pid in re.findall(r"│ \d+\s+│ (\d+)\s+│ 127", done.stdout):
         assert not Path(f"/proc/{pid}/cmdline").exists(), f"process {pid} still runs"

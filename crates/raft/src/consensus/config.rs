@@ -13,7 +13,7 @@ pub(crate) fn build(config: &NodeConfig) -> Result<Config, String> {
         election_timeout_min: config.election_timeout_ms_min,
         election_timeout_max: config.election_timeout_ms_max,
         heartbeat_interval: interval_ms,
-        // A follower that has just answered a request with entries needs no heartbeat.
+        // A follower that has just acknowledged a request with entries needs no heartbeat.
         heartbeat_min_interval: Some((interval_ms * 3 / 4).min(pause_ms_max)),
         max_payload_entries: 4096,
         max_append_entries: Some(4096),
@@ -22,7 +22,7 @@ pub(crate) fn build(config: &NodeConfig) -> Result<Config, String> {
         // not count.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // The transport applies this time limit to each chunk of a snapshot. A peer answers each within
+        // The transport applies this time limit to each chunk of a snapshot. A peer acks each within
         // seconds, even while it installs the snapshot (`serve.rs`).
         install_snapshot_timeout: 60_000,
         // A node that was partitioned must not depose the leader when it returns.

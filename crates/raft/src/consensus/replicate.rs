@@ -23,7 +23,7 @@ use super::network::Peer;
 use super::types::{Cfg, OLogId, Runtime};
 
 /// A commit notice waits for a request that replaces it: as long as two requests with entries take, but at least this long
-/// and at most a heartbeat interval. Busy nodes answer slowly, and so get few notices. Followers apply the last write of a
+/// and at most a heartbeat interval. Busy nodes reply slowly, and so get few notices. Followers apply the last write of a
 /// series that much later.
 const NOTICE_DELAY_MIN: Duration = Duration::from_millis(2);
 

@@ -16,7 +16,7 @@
 //! - The leader is a voter as well. Its lease ends before it stores a vote for another leadership.
 //! - A read asks for the lease after it has arrived. At that moment no other node leads, so all that was acknowledged
 //!   or visible anywhere was committed by this leader or before it. It is in the view that is read, because
-//!   [`Lease::read_index`] is at least the highest index that this leader has told others is committed. The view is
+//!   [`Lease::read_index`] is at least the highest index that this leader has announced as committed. The view is
 //!   taken after the lease check. If the process pauses in between, the view can only be newer.
 //! - A new leader has no lease before it has applied an entry of its own.
 //! - After a restart, a voter does not know which promises it made. So it waits as long as its longest promise

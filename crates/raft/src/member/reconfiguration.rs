@@ -342,7 +342,7 @@ fn reach(address: &str) -> Reach {
     }
 }
 
-/// Checks that the node answers and accepts this one. Afterwards its incarnation is known.
+/// Checks that the node responds and accepts this one. Afterwards its incarnation is known.
 async fn probe<T: Runtime>(
     inner: &Arc<MemberState<T>>,
     id: MemberId,

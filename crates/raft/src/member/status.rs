@@ -14,7 +14,7 @@ pub(crate) fn collect<T: Runtime>(inner: &MemberState<T>) -> RaftStatus {
     let applied_index = *watched.applied.borrow();
     let last_log_index = log.last.map_or(0, |id| id.index);
     let committed = metrics.cluster_committed.as_ref().or(metrics.local_committed.as_ref());
-    // The leader of an idle group wakes when no quorum answers its node.
+    // The leader of an idle group wakes when no quorum responds to its node.
     let has_quorum_now = inner.idle.is_idle() || inner.is_sole_voter(&metrics);
     RaftStatus {
         id: inner.id,

@@ -133,9 +133,9 @@ fn has_lost_quorum<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> 
     quorum_silence(inner, current).is_some_and(|silence| silence > timeout)
 }
 
-/// Returns how long this leader has run since a quorum last answered it. An idle group sends no requests, so
+/// Returns how long this leader has run since a quorum last responded. An idle group sends no requests, so
 /// its silence begins when it wakes. The only voter is its own quorum, although openraft's timestamp does not
-/// advance while no learner answers.
+/// advance while no learner responds.
 fn quorum_silence<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<Duration> {
     if inner.idle.is_idle() || current.state != ServerState::Leader || inner.is_sole_voter(current) {
         return None;

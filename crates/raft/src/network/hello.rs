@@ -5,7 +5,7 @@
 //! 1. The caller sends an opening: `"SAMYPEER" | version u16 | nonce 32 | has a secret u8 | zeros 8 | crc32c u32`
 //! 2. The called node sends a challenge: `3 u8 | wants proof u8 | nonce 32`
 //! 3. The caller introduces itself: `cluster 16 | from u64 | to u64 | incarnation u64 | expected u64 | channel u8 | proof 32`
-//! 4. The called node answers: `verdict u8 | incarnation u64 | length u16 | text | proof 32`
+//! 4. The called node replies: `verdict u8 | incarnation u64 | length u16 | text | proof 32`
 //!
 //! Until the caller's proof is complete, the called node reveals nothing about itself and stores nothing. The
 //! verdict is 0 (welcome), 1 (rejected), 2 (the caller was removed from the cluster) or 4 (no valid proof;
@@ -220,7 +220,7 @@ impl Credentials {
         }
     }
 
-    /// Asks the caller for its proof, and answers its introduction.
+    /// Asks the caller for its proof, and replies to its introduction.
     async fn challenge(
         &self,
         stream: &mut impl HelloStream,

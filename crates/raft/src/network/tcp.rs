@@ -7,7 +7,7 @@
 //! A connection is closed when a request on it stays unanswered and the peer is silent on all other
 //! connections too. After the network was interrupted, the next request then opens a new connection instead
 //! of waiting for TCP's back-off. A peer with a slow disk, or one that takes long to read a snapshot, is not
-//! silent as long as it answers heartbeats.
+//! silent as long as it acknowledges heartbeats.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
@@ -31,7 +31,7 @@ use crate::{GroupId, MemberId, NodeAddress};
 
 /// The pause after a failed connection, before the next attempt.
 const REDIAL_AFTER: Duration = Duration::from_millis(20);
-/// A connection with an unanswered request is closed after this time even if the peer answers on other
+/// A connection with an unanswered request is closed after this time even if the peer replies on other
 /// connections, because only this one may have been interrupted. It is longer than any request waits for its
 /// response.
 const CHANNEL_SILENCE_MAX: Duration = Duration::from_secs(70);
@@ -308,7 +308,7 @@ impl Pending {
     }
 
     /// Returns whether the connection must be closed because the peer is silent. Also removes requests whose
-    /// callers have given up, so that they do not accumulate.
+    /// callers have stopped waiting, so that they do not accumulate.
     fn is_silent(&self, heard: &LastContact, timeout: Duration) -> bool {
         let mut calls = self.calls.lock();
         calls.open.retain(|_, asker| !asker.is_closed());
@@ -398,7 +398,7 @@ impl ConnectionTask {
             buffer.clear();
             // All requests that have queued are sent with one write.
             while let Some(call) = next.take() {
-                // A caller may have given up while the connection was being made.
+                // A caller may have stopped waiting while the connection was being made.
                 if !call.response.is_closed() {
                     number += 1;
                     put_frame(
@@ -436,7 +436,7 @@ impl ConnectionTask {
         result
     }
 
-    /// Writes to the socket, and gives up if the peer is silent. Once the socket's buffer is full, a write to
+    /// Writes to the socket, and aborts if the peer is silent. Once the socket's buffer is full, a write to
     /// an unreachable peer would block.
     async fn write(
         &self,

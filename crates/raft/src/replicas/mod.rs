@@ -173,7 +173,7 @@ struct Requests {
 
 impl<T: Runtime> Replicas<T> {
     /// Starts the tasks that manage the replicas, on the current runtime. `system` must be open on
-    /// `environment`, and `router` must answer the peer requests.
+    /// `environment`, and `router` must serve the peer requests.
     pub fn start(
         system: Member<T>,
         environment: MemberEnvironment,

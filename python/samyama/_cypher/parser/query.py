@@ -16,7 +16,7 @@ __all__ = ["TOO_DEEP", "parse", "parse_expression"]
 #: The error message if Python's recursion limit is reached before the parser's own limits.
 TOO_DEEP = "The query nests too deeply; split it into several clauses"
 RUNTIMES = ("slotted", "interpreted", "legacy", "pipelined", "parallel", "default")
-#: These options tune Neo4j's planner and runtime, and cannot change an answer. In lower case.
+#: These options tune Neo4j's planner and runtime, and cannot change a result. In lower case.
 TUNING_OPTIONS = (
     *("planner", "replan", "connectcomponentsplanner", "updatestrategy", "inferschemaparts"),
     *("expressionengine", "operatorengine", "interpretedpipesfallback", "cache"),
@@ -272,7 +272,7 @@ def parse(text: str, literals: Sequence[tuple[int, int]] = ()) -> ast.Statement:
     tokens = tokenize(text)
     if literals:
         # The plan cache has a lexer of its own. Where the two disagreed, the plan would contain the
-        # literal's value and be reused for a text with another value.
+        # literal's value and be reused for a query with another value.
         ends = dict(zip(tokens.starts, tokens.ends, strict=True))
         assert all(ends.get(start) == end for start, end in literals), "only tokens are stripped"
     numbers = {start: number for number, (start, _) in enumerate(literals)}
@@ -284,7 +284,7 @@ def parse(text: str, literals: Sequence[tuple[int, int]] = ()) -> ast.Statement:
 
 
 def parse_expression(text: str) -> ast.Expr:
-    """Parses a text that is one expression, such as the default value of an argument.
+    """Parses a single expression, such as the default value of an argument.
 
     Raises: CypherError: the text is not an expression.
     """

@@ -79,7 +79,7 @@ def annotate(
 
 
 def _find_labels(operator: Any, labels: dict[int, str]) -> None:
-    """Notes a label for each slot, from the scans, seeks and filters of a plan."""
+    """Records a label for each slot, from the scans, seeks and filters of a plan."""
     match operator:
         case p.NodeByLabelScan() | p.NodeIndexSeek():
             labels[operator.slot] = operator.label

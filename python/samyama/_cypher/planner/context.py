@@ -70,7 +70,7 @@ class Context:
         self.shows_transactions = False
 
     def require(self, *actions: str, name: str = "") -> None:
-        """Notes that a user needs the privileges for these actions.
+        """Records that a user needs the privileges for these actions.
 
         ``name`` is the procedure or function that is called, if the actions are about one.
         """
@@ -129,7 +129,7 @@ class Context:
         return len(self.notifications) >= NOTIFICATIONS_MAX
 
     def use_parameter(self, name: str) -> None:
-        """Notes that the client must send this parameter."""
+        """Records that the client must send this parameter."""
         if name not in self.parameters:
             self.parameters.append(name)
 

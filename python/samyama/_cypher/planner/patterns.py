@@ -316,7 +316,7 @@ class Patterns:
         pending: list[Relationship],
         used: list[Relationship],
     ) -> None:
-        """Notes that a relationship and both its nodes are bound in one step."""
+        """Records that a relationship and both its nodes are bound in one step."""
         for other in self._must_differ(relationship, used):
             graph.predicates.append(Predicate(differs(relationship, other), set()))
         pending.remove(relationship)

@@ -92,7 +92,7 @@ class Analyser:
         return node.start + (tokens.starts[(aliases or found)[0]] if found else 0)
 
     def place(self, node: ast.Node) -> str:
-        """Returns a text such as `` in line 3``, for messages about another place, or an empty string.
+        """Returns a string such as `` in line 3``, for messages about another place, or an empty string.
 
         It is empty if the statement has only one line.
         """

@@ -45,7 +45,7 @@ def operands(operator: str, left: Type, right: Type) -> tuple[Type, Type]:
     if left.names <= NUMBER.names or right.names <= NUMBER.names:
         with_number = of("INTEGER", "FLOAT", "STRING")
         return with_number, with_number
-    # A string can be joined with every value that has a text. If both types are known already,
+    # A string can be concatenated with any value that has a string form. If both types are known already,
     # fewer types are accepted, as in Neo4j.
     if {left.names, right.names} == {STRING.names, _VECTOR.names}:
         return left, right

@@ -197,7 +197,7 @@ def parse(text: str) -> Type:
 
 
 def _alternatives(text: str) -> list[str]:
-    """Splits a text at ``|``, ``or`` and commas, but not inside angle brackets."""
+    """Splits a string at ``|``, ``or`` and commas, but not inside angle brackets."""
     pieces, depth, start = [], 0, 0
     at = 0
     while at < len(text):

@@ -78,7 +78,7 @@ def all_pairs(caller: Caller, name: object, given: Map) -> None:
     "gds.list(name = '' :: STRING) :: (name :: STRING, description :: STRING, signature :: STRING, type :: STRING)"
 )
 def list_all(_: Caller, part: str | None) -> list[Map]:
-    """The procedures and functions `gds.*` whose names contain a text."""
+    """The procedures and functions `gds.*` whose names contain a string."""
     declarations = (proc.declaration for proc in procedures())
     found = [(proc.name, proc.description, proc.signature, "procedure") for proc in declarations]
     found += [

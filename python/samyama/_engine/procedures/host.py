@@ -226,7 +226,7 @@ class Call:
             rows = procedure.rows(context, arguments)
             self._requests.put(send_rows(rows, self._send))
         except _Interrupted:
-            pass  # Nobody waits for an answer. Keeping its frames would delay the cleanup of the generator.
+            pass  # Nobody waits for a reply. Keeping its frames would delay the cleanup of the generator.
         except StatusError as error:
             self._requests.put(Fail(str(error), error.status))
         except BaseException as error:

@@ -1,10 +1,10 @@
-/* Makes disk calls fail when told to. The library is preloaded into a node and replaces functions of the C library.
+/* Makes disk calls fail on demand. The library is preloaded into a node and replaces functions of the C library.
 
    FAILING_DISK_BELOW   only files below this directory count
    FAILING_DISK_ORDERS  a file; while it exists its content says what fails: "CALL ERRNO", for example "fdatasync 5"
    FAILING_DISK_REPORT  a file; a line "CALL DESCRIPTOR" for every call that failed
 
-   CALL is fdatasync, fsync or pwrite. From the moment the orders appear, all such calls fail, as on a dead disk.
+   CALL is fdatasync, fsync or pwrite. Once the file exists, all such calls fail, as on a dead disk.
    With "CALL -MILLISECONDS" they succeed, after this delay or when the orders disappear. */
 #define _GNU_SOURCE
 #include <dlfcn.h>

@@ -112,7 +112,7 @@ impl CoalescedHeartbeats {
         self.state.lock().members.values().filter_map(Weak::upgrade).collect()
     }
 
-    /// Removes the member of a group. Its followers are told that this node no longer leads it.
+    /// Removes the member of a group. Its followers learn that this node no longer leads it.
     pub(crate) fn remove(&self, group: GroupId) {
         self.state.lock().members.remove(&group);
         self.withdraw(group);
@@ -177,7 +177,7 @@ impl CoalescedHeartbeats {
             .is_some_and(|leader| self.stalls.silence(leader.heard, now) <= leader.timeout)
     }
 
-    /// Returns when a node last answered a heartbeat.
+    /// Returns when a node last acknowledged a heartbeat.
     pub(crate) fn responded(&self, node: MemberId) -> Option<Instant> {
         self.state.lock().followers.get(&node)?.responded
     }

@@ -187,7 +187,7 @@ impl<T: Runtime> MemberState<T> {
     }
 
     /// Makes sure that this leader can write. After it was idle, openraft accepts nothing before a majority has
-    /// answered a heartbeat.
+    /// acknowledged a heartbeat.
     pub(crate) async fn prepare_to_write(&self) {
         self.idle.writes.fetch_add(1, Ordering::SeqCst);
         if !self.idle.is_idle() {

@@ -10,7 +10,7 @@
 //!
 //! - a follower, when the leader's node falls silent or no longer lists the group, when another node leads,
 //!   or when a voter takes over;
-//! - the leader, when something is to be written, when no majority of the nodes answers, when a member
+//! - the leader, when something is to be written, when no majority of the nodes responds, when a member
 //!   reports that it is behind, or when a node asks for votes. That node does not know the leader, and the
 //!   next heartbeat tells it.
 //!

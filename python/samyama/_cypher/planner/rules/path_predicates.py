@@ -49,7 +49,7 @@ def guide(
     relationship: Relationship,
     bound: set[int],
 ) -> Guide:
-    """Reads the predicates on a path, and removes those from the graph that the search answers completely.
+    """Reads the predicates on a path, and removes those from the graph that the search fully enforces.
 
     A predicate is used only if it needs no other slot that is not bound yet.
     """

@@ -124,7 +124,7 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Left
 
     def send(message: Request[Any]) -> None:
         if os.getpid() != process:
-            # The code has forked. Only the parent answers.
+            # The code has forked. Only the parent replies.
             os._exit(0)
         channel.send(message)
 
@@ -152,7 +152,7 @@ def _reject(end: socket.socket) -> None:
     """Fails a call whose arguments, or the stack of whose thread, would exceed the memory limit."""
     with end, suppress(ConnectionError):
         Channel(end).send(OutOfMemory())
-        # The node reads the answer only after it has sent all arguments.
+        # The node reads the reply only after it has sent all arguments.
         while end.recv(1 << 16):
             pass
 
