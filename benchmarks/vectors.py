@@ -160,7 +160,7 @@ def _measure_usearch(vectors: Any, queries: Any, exact: _Results) -> Iterator[st
 
 @click.command()
 @click.option(
-    "--count", default=100_000, type=click.IntRange(1), show_default=True, help="Of vectors."
+    "--count", default=100_000, type=click.IntRange(1), show_default=True, help="Vector count."
 )
 @click.option("--dimensions", default=384, type=click.IntRange(1), show_default=True)
 @click.option("--clusters", default=100, type=click.IntRange(1), show_default=True)

@@ -2,7 +2,7 @@
 import { h, render } from "preact";
 import planStyle from "./result/plan.css?inline";
 import { PlanView } from "./result/plan.tsx";
-import { inkFor } from "./graph/colours.ts";
+import { paletteFor } from "./graph/colours.ts";
 import { Drawing } from "./graph/drawing.ts";
 import type { GraphData } from "./graph/model.ts";
 import baseStyle from "./ui/base.css?inline";
@@ -16,7 +16,7 @@ export function drawGraph(element: HTMLElement, data: GraphData): () => void {
   box.style.cssText = `position:relative;width:100%;height:${HEIGHT}`;
   element.append(box);
   const nothing = () => undefined;
-  const drawing = new Drawing(box, data, { captions: {}, size: "equal" }, inkFor(isDark), {
+  const drawing = new Drawing(box, data, { captions: {}, size: "equal" }, paletteFor(isDark), {
     onChoose: (item) => (box.title = item ? describe(item.properties) : ""),
     onExpand: nothing,
     onSettled: nothing,

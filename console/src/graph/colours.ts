@@ -27,16 +27,16 @@ export function colourOf(label: string | undefined): string {
 }
 
 /** The remaining colours. A canvas cannot take them from the style sheet. */
-export interface Ink {
-  ground: string;
+export interface Palette {
+  background: string;
   text: string;
   quiet: string;
   line: string;
   chosen: string;
 }
 
-export function inkFor(isDark: boolean): Ink {
+export function paletteFor(isDark: boolean): Palette {
   return isDark
-    ? { ground: "#15181c", text: "#e4e7eb", quiet: "#9aa5b1", line: "#667180", chosen: "#f2c14e" }
-    : { ground: "#ffffff", text: "#20262d", quiet: "#5b6672", line: "#a3adb8", chosen: "#1d1f22" };
+    ? { background: "#15181c", text: "#e4e7eb", quiet: "#9aa5b1", line: "#667180", chosen: "#f2c14e" }
+    : { background: "#ffffff", text: "#20262d", quiet: "#5b6672", line: "#a3adb8", chosen: "#1d1f22" };
 }

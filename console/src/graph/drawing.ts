@@ -3,7 +3,7 @@
  * large graphs responsive, only a change triggers a full repaint: panning moves a cached image, and dragging repaints
  * only the node and its edges.
  */
-import type { Ink } from "./colours.ts";
+import type { Palette } from "./colours.ts";
 import { curveOf, loopOf, type Point } from "./curve.ts";
 import { listenToGestures } from "./gestures.ts";
 import { Layout } from "./layout.ts";
@@ -40,19 +40,19 @@ export class Drawing {
   readonly #events: DrawingEvents;
   readonly #observer = new ResizeObserver(() => this.#resize());
   #look: GraphStyle;
-  #ink: Ink;
+  #palette: Palette;
   #camera: Camera = { x: 0, y: 0, scale: 1 };
   /** Whether the user has panned, after which the camera stops following the layout. */
-  #isHeld = false;
+  #hasPanned = false;
   #chosen: string | undefined;
   #dragged: SceneNode | undefined;
   #frame = 0;
-  #rest: ReturnType<typeof setTimeout> | undefined;
+  #repaintTimer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(element: HTMLElement, data: GraphData, look: GraphStyle, ink: Ink, events: DrawingEvents) {
+  constructor(element: HTMLElement, data: GraphData, look: GraphStyle, palette: Palette, events: DrawingEvents) {
     this.#element = element;
     this.#look = look;
-    this.#ink = ink;
+    this.#palette = palette;
     this.#events = events;
     this.#canvas.style.cssText = "display:block;width:100%;height:100%;touch-action:none;cursor:grab";
     element.append(this.#canvas);
@@ -108,7 +108,7 @@ export class Drawing {
       node.x = places[at * 2] as number;
       node.y = places[at * 2 + 1] as number;
     });
-    if (!this.#isHeld) this.#camera = this.#wholeView();
+    if (!this.#hasPanned) this.#camera = this.#wholeView();
     this.#repaint();
   }
 
@@ -149,7 +149,7 @@ export class Drawing {
     if (!context || this.#canvas.width === 0) return;
     if (!this.#imageCamera) this.#paintImage();
     context.resetTransform();
-    context.fillStyle = this.#ink.ground;
+    context.fillStyle = this.#palette.background;
     context.fillRect(0, 0, this.#canvas.width, this.#canvas.height);
     this.#copyImage(context);
     const node = this.#dragged;
@@ -160,7 +160,7 @@ export class Drawing {
       context,
       { nodes: new Set([...ends, node]), captioned: [node], lines: node.lines, isDetailed: this.#isDetailed },
       this.#camera,
-      this.#ink,
+      this.#palette,
       this.#chosen,
     );
   }
@@ -174,7 +174,7 @@ export class Drawing {
     const dragged = this.#dragged;
     const nodes = [...this.scene.nodes.values()].filter((node) => node !== dragged);
     const lines = [...this.scene.lines.values()].filter(({ from, to }) => from !== dragged && to !== dragged);
-    paint(context, { nodes, lines, isDetailed: this.#isDetailed }, this.#camera, this.#ink, this.#chosen);
+    paint(context, { nodes, lines, isDetailed: this.#isDetailed }, this.#camera, this.#palette, this.#chosen);
     this.#imageCamera = { ...this.#camera };
   }
 
@@ -193,7 +193,7 @@ export class Drawing {
   #resize(): void {
     this.#canvas.width = Math.round(this.#element.clientWidth * devicePixelRatio);
     this.#canvas.height = Math.round(this.#element.clientHeight * devicePixelRatio);
-    if (!this.#isHeld) this.#camera = this.#wholeView();
+    if (!this.#hasPanned) this.#camera = this.#wholeView();
     this.#imageCamera = undefined;
     this.#paint();
   }
@@ -201,15 +201,15 @@ export class Drawing {
   // ------------------------------------------------------------------------------------------------ the user
 
   #moveCamera(change: Partial<Camera>): void {
-    this.#isHeld = true;
+    this.#hasPanned = true;
     this.#camera = { ...this.#camera, ...change };
     if (this.#isDetailed) {
       this.#repaint();
       return;
     }
     this.#show();
-    clearTimeout(this.#rest);
-    this.#rest = setTimeout(() => this.#repaint(), REPAINT_DELAY_MS);
+    clearTimeout(this.#repaintTimer);
+    this.#repaintTimer = setTimeout(() => this.#repaint(), REPAINT_DELAY_MS);
   }
 
   #zoomAt(factor: number, at: Point): void {
@@ -228,7 +228,7 @@ export class Drawing {
   }
 
   fit(): void {
-    this.#isHeld = false;
+    this.#hasPanned = false;
     this.#camera = this.#wholeView();
     this.#repaint();
   }
@@ -238,7 +238,7 @@ export class Drawing {
     if (!node) return;
     if (this.#dragged !== node) {
       this.#dragged = node;
-      this.#isHeld = true;
+      this.#hasPanned = true;
       this.#imageCamera = undefined;
     }
     node.x += dx / this.#camera.scale;
@@ -304,9 +304,9 @@ export class Drawing {
     this.choose(undefined);
   }
 
-  restyle(look: GraphStyle, ink: Ink): void {
+  restyle(look: GraphStyle, palette: Palette): void {
     this.#look = look;
-    this.#ink = ink;
+    this.#palette = palette;
     this.scene.restyle(look);
     this.#repaint();
   }
@@ -315,7 +315,7 @@ export class Drawing {
     this.#layout.stop();
     this.#observer.disconnect();
     cancelAnimationFrame(this.#frame);
-    clearTimeout(this.#rest);
+    clearTimeout(this.#repaintTimer);
     this.#canvas.remove();
   }
 }

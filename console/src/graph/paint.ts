@@ -1,5 +1,5 @@
 /** Paints a scene, or a part of it, on a canvas. */
-import type { Ink } from "./colours.ts";
+import type { Palette } from "./colours.ts";
 import { arrowOf, curveOf, loopOf } from "./curve.ts";
 import type { SceneLine, SceneNode } from "./scene.ts";
 import { CAPTION_PIXELS, type PlacedText, TextPlacer, TYPE_PIXELS } from "./texts.ts";
@@ -31,7 +31,7 @@ export function paint(
   context: CanvasRenderingContext2D,
   part: Part,
   camera: Camera,
-  ink: Ink,
+  palette: Palette,
   chosen: string | undefined,
 ): void {
   const { width, height } = context.canvas;
@@ -46,9 +46,9 @@ export function paint(
   context.translate(halfWidth, halfHeight);
   context.scale(camera.scale, camera.scale);
   context.translate(-camera.x, -camera.y);
-  if (part.isDetailed) paintDetailed(context, lines, ink, chosen);
-  else paintPlain(context, lines, ink, camera.scale);
-  paintNodes(context, nodes, ink, chosen);
+  if (part.isDetailed) paintDetailed(context, lines, palette, chosen);
+  else paintPlain(context, lines, palette, camera.scale);
+  paintNodes(context, nodes, palette, chosen);
   if (camera.scale >= TEXT_SCALE_MIN) {
     const { x, scale } = camera;
     const placer = new TextPlacer(nodes, scale, (text) => context.measureText(text).width);
@@ -57,17 +57,17 @@ export function paint(
     write(
       context,
       placer.captions(part.captioned ?? nodes, x - halfWidth / scale, x + halfWidth / scale),
-      ink,
-      ink.text,
+      palette,
+      palette.text,
     );
     context.font = `${TYPE_PIXELS / scale}px ${FONT}`;
-    if (scale >= TYPE_SCALE_MIN && part.isDetailed) write(context, placer.types(lines), ink, ink.quiet);
+    if (scale >= TYPE_SCALE_MIN && part.isDetailed) write(context, placer.types(lines), palette, palette.quiet);
   }
   context.restore();
 }
 
-function paintPlain(context: CanvasRenderingContext2D, lines: SceneLine[], ink: Ink, scale: number): void {
-  context.strokeStyle = ink.line;
+function paintPlain(context: CanvasRenderingContext2D, lines: SceneLine[], palette: Palette, scale: number): void {
+  context.strokeStyle = palette.line;
   context.globalAlpha = 0.5;
   context.lineWidth = Math.min(1, 0.8 / scale);
   for (let first = 0; first < lines.length; first += PATH_LINES) {
@@ -84,12 +84,12 @@ function paintPlain(context: CanvasRenderingContext2D, lines: SceneLine[], ink: 
 function paintDetailed(
   context: CanvasRenderingContext2D,
   lines: SceneLine[],
-  ink: Ink,
+  palette: Palette,
   chosen: string | undefined,
 ): void {
   for (const line of lines) {
     const isChosen = line.item.id === chosen;
-    context.strokeStyle = context.fillStyle = isChosen ? ink.chosen : ink.line;
+    context.strokeStyle = context.fillStyle = isChosen ? palette.chosen : palette.line;
     context.lineWidth = isChosen ? 3 : 1.5;
     context.beginPath();
     if (line.from === line.to) {
@@ -108,7 +108,12 @@ function paintDetailed(
   }
 }
 
-function paintNodes(context: CanvasRenderingContext2D, nodes: SceneNode[], ink: Ink, chosen: string | undefined): void {
+function paintNodes(
+  context: CanvasRenderingContext2D,
+  nodes: SceneNode[],
+  palette: Palette,
+  chosen: string | undefined,
+): void {
   for (const [colour, some] of Map.groupBy(nodes, (node) => node.colour)) {
     context.fillStyle = colour;
     context.beginPath();
@@ -120,7 +125,7 @@ function paintNodes(context: CanvasRenderingContext2D, nodes: SceneNode[], ink: 
   }
   const node = nodes.find(({ item }) => item.id === chosen);
   if (!node) return;
-  context.strokeStyle = ink.chosen;
+  context.strokeStyle = palette.chosen;
   context.lineWidth = 4;
   context.beginPath();
   context.arc(node.x, node.y, node.radius + 3, 0, 2 * Math.PI);
@@ -128,8 +133,8 @@ function paintNodes(context: CanvasRenderingContext2D, nodes: SceneNode[], ink: 
 }
 
 /** Outlines text in the background colour, to keep it legible over lines. */
-function write(context: CanvasRenderingContext2D, texts: PlacedText[], ink: Ink, colour: string): void {
-  context.strokeStyle = ink.ground;
+function write(context: CanvasRenderingContext2D, texts: PlacedText[], palette: Palette, colour: string): void {
+  context.strokeStyle = palette.background;
   context.fillStyle = colour;
   context.lineJoin = "round";
   context.textAlign = "center";

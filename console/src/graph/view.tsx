@@ -5,7 +5,7 @@ import { count, duration } from "../result/outcome.ts";
 import { asProblem } from "../server/errors.ts";
 import { download } from "../ui/download.ts";
 import { isDark } from "../ui/theme.ts";
-import { inkFor } from "./colours.ts";
+import { paletteFor } from "./colours.ts";
 import { Drawing } from "./drawing.ts";
 import { asPng, asSvg } from "./files.ts";
 import "./graph.css";
@@ -17,9 +17,9 @@ import { complete, expand, type GraphState } from "./state.ts";
 async function savePicture(state: GraphState, kind: "svg" | "png"): Promise<void> {
   const drawing = state.drawing.value;
   if (!drawing) return;
-  const ink = inkFor(isDark.value);
-  if (kind === "svg") download("graph.svg", asSvg(drawing, ink), "image/svg+xml");
-  else download("graph.png", await asPng(drawing, ink));
+  const palette = paletteFor(isDark.value);
+  if (kind === "svg") download("graph.svg", asSvg(drawing, palette), "image/svg+xml");
+  else download("graph.png", await asPng(drawing, palette));
 }
 
 export default function GraphView({ data }: { data: GraphData }) {
@@ -32,7 +32,7 @@ export default function GraphView({ data }: { data: GraphData }) {
     message: useSignal(""),
   };
   useEffect(() => {
-    const drawing = new Drawing(element.current as HTMLDivElement, data, state.look.value, inkFor(isDark.value), {
+    const drawing = new Drawing(element.current as HTMLDivElement, data, state.look.value, paletteFor(isDark.value), {
       onChoose: (item) => (state.chosen.value = item),
       onExpand: (node) => void expand(state, node),
       onSettled: (elapsed) => element.current?.setAttribute("data-settled-after", duration(elapsed)),
@@ -42,7 +42,7 @@ export default function GraphView({ data }: { data: GraphData }) {
     return () => drawing.remove();
   }, [data]);
   useEffect(
-    () => state.drawing.value?.restyle(state.look.value, inkFor(isDark.value)),
+    () => state.drawing.value?.restyle(state.look.value, paletteFor(isDark.value)),
     [state.look.value, isDark.value],
   );
   const drawing = state.version.value >= 0 ? state.drawing.value : undefined;

@@ -40,7 +40,7 @@ export function underlineError({ statement, from, problem }: StatementResult): v
 }
 
 const looks = EditorView.theme({
-  "&": { maxHeight: "40vh", backgroundColor: "var(--ground)", color: "var(--text)" },
+  "&": { maxHeight: "40vh", backgroundColor: "var(--background)", color: "var(--text)" },
   "&.cm-focused": { outline: "none" },
   ".cm-scroller": { font: "14px/1.55 var(--mono)", overflow: "auto", minHeight: "4.6em" },
   ".cm-gutters": { backgroundColor: "transparent", border: "0", color: "var(--quiet)" },

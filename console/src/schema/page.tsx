@@ -2,7 +2,7 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { quoteName } from "../cypher/names.ts";
-import { inkFor } from "../graph/colours.ts";
+import { paletteFor } from "../graph/colours.ts";
 import { Drawing } from "../graph/drawing.ts";
 import { database } from "../server/connection.ts";
 import { asProblem } from "../server/errors.ts";
@@ -15,7 +15,7 @@ function Picture({ schema }: { schema: Schema }) {
   const element = useRef<HTMLDivElement>(null);
   useEffect(() => {
     const look = { captions: {}, size: { property: "count" } };
-    const drawing = new Drawing(element.current as HTMLDivElement, schema.picture, look, inkFor(isDark.value), {
+    const drawing = new Drawing(element.current as HTMLDivElement, schema.picture, look, paletteFor(isDark.value), {
       onChoose: () => undefined,
       onExpand: (node) => (location.hash = linkTo(`MATCH (n:${quoteName(node.labels[0] ?? "")}) RETURN n LIMIT 25`)),
       onSettled: (elapsedMs) => element.current?.setAttribute("data-settled-after", String(elapsedMs)),

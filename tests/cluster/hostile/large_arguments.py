@@ -82,7 +82,9 @@ def _arguments(counts: range) -> Iterator[str]:
 def _statements(connection: BoltConnection) -> Iterator[str]:
     yield from STATEMENTS
     defined = [
-        (function.name, (function.least, function.most)) for function in FUNCTIONS if function.body
+        (function.name, (function.min_arity, function.max_arity))
+        for function in FUNCTIONS
+        if function.body
     ]
     for name, (least, most) in [*_core.functions(), *defined]:
         for arguments in _arguments(range(least, min(most or 2, 3) + 1)):

@@ -134,11 +134,11 @@ def _calls(function: Function) -> Iterator[Form]:
     if function.name.endswith(".truncate"):
         yield from _truncations(function.name)
         return
-    most = _ARGUMENTS_MAX.get(function.name, function.most or 2)
-    for count in range(function.least, most + 1):
+    most = _ARGUMENTS_MAX.get(function.name, function.max_arity or 2)
+    for count in range(function.min_arity, most + 1):
         places = ", ".join(f"${letter}" for letter in "abcd"[:count])
         wanted = [_sample_values(argument, count) for argument in function.arguments[:count]]
-        if function.most is None:
+        if function.max_arity is None:
             wanted = [VALUES] * count
         yield Form(f"{function.name}({places})", tuple(wanted))
 
@@ -164,7 +164,7 @@ def _sample_values(argument: Argument, count: int) -> tuple[str, ...]:
 
 
 def _aggregates(function: Function) -> Iterator[Form]:
-    if function.least == 2:
+    if function.min_arity == 2:
         shares = ("0.5", "0", "1.0", "1.5", "null", "'a'")
         text = f"COLLECT {{ UNWIND [$a, $b] AS x RETURN {function.name}(x, $c) }}"
         yield Form(text, (VALUES, ("2", "1.5", "null", "'a'"), shares))

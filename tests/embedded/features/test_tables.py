@@ -65,7 +65,7 @@ SPECIAL_ARGUMENTS = {
 def test_every_executor_function_is_listed_with_the_same_arity() -> None:
     implemented = dict(_core.functions())
     listed = {
-        name: (function.least, function.most)
+        name: (function.min_arity, function.max_arity)
         for name, function in BY_NAME.items()
         if not (function.is_aggregating or function.body)
     }
@@ -82,8 +82,8 @@ def test_every_function_runs() -> None:
         for function in (function for function in BY_NAME.values() if not function.body):
             use = "USE whole " if function.category == "Graph" else ""
             for count in {
-                function.least,
-                function.least if function.most is None else function.most,
+                function.min_arity,
+                function.min_arity if function.max_arity is None else function.max_arity,
             }:
                 names = [argument.name for argument in function.arguments[:count]]
                 given = ", ".join(NEEDED.get(name, "null") for name in names)
@@ -179,7 +179,7 @@ def test_a_function_sees_what_all_rows_have_written() -> None:
                 continue
             others = [
                 NEEDED.get(argument.name, "'x'")
-                for argument in function.arguments[1 : function.least]
+                for argument in function.arguments[1 : function.min_arity]
             ]
             call = f"{function.name}({', '.join(['a', *others])})"
             try:

@@ -33,7 +33,7 @@ def parse(text: str) -> Any:
     """Raises: LiteralError: the text is not one literal."""
     reader = _LiteralReader(text)
     value = reader.value()
-    reader.blanks()
+    reader.skip_whitespace()
     if reader.at < len(text):
         raise reader.error("the end")
     return value
@@ -46,12 +46,12 @@ class _LiteralReader:
     def error(self, wanted: str) -> LiteralError:
         return LiteralError(f"`{self.text}`: expected {wanted} at character {self.at}")
 
-    def blanks(self) -> None:
+    def skip_whitespace(self) -> None:
         while self.at < len(self.text) and self.text[self.at].isspace():
             self.at += 1
 
     def accept(self, piece: str) -> bool:
-        self.blanks()
+        self.skip_whitespace()
         if self.text.startswith(piece, self.at):
             self.at += len(piece)
             return True
@@ -62,7 +62,7 @@ class _LiteralReader:
             raise self.error(f"`{piece}`")
 
     def take(self, pattern: re.Pattern[str], what: str) -> re.Match[str]:
-        self.blanks()
+        self.skip_whitespace()
         found = pattern.match(self.text, self.at)
         if found is None:
             raise self.error(what)
@@ -70,7 +70,7 @@ class _LiteralReader:
         return found
 
     def value(self) -> Any:
-        self.blanks()
+        self.skip_whitespace()
         rest = self.text[self.at :]
         if rest.startswith("("):
             return self.node()
@@ -126,7 +126,7 @@ class _LiteralReader:
                 return pairs
 
     def properties(self) -> dict[str, Any]:
-        self.blanks()
+        self.skip_whitespace()
         return self.map() if self.text.startswith("{", self.at) else {}
 
     def node(self) -> Node:

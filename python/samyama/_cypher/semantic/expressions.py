@@ -291,13 +291,15 @@ class Expressions:
             message = f"DISTINCT cannot be used in {function.name}(), which is not an aggregating function"
             self.analyser.fail(node, e.DISTINCT_NOT_AGGREGATING, message)
         count = len(node.arguments)
-        if function.least <= count and (function.most is None or count <= function.most):
+        if function.min_arity <= count and (
+            function.max_arity is None or count <= function.max_arity
+        ):
             return
-        wanted = f"{function.least}"
-        if function.most is None:
+        wanted = f"{function.min_arity}"
+        if function.max_arity is None:
             wanted = f"at least {wanted}"
-        elif function.most != function.least:
-            wanted += f" to {function.most}"
+        elif function.max_arity != function.min_arity:
+            wanted += f" to {function.max_arity}"
         noun = "argument" if wanted.endswith("1") and " to " not in wanted else "arguments"
         message = f"{function.name}() takes {wanted} {noun}, got {count}: {function.signature}"
         self.analyser.fail(node, e.WRONG_ARGUMENT_COUNT, message)

@@ -297,12 +297,12 @@ class Function:
         return self.category == "Aggregating"
 
     @property
-    def least(self) -> int:
+    def min_arity(self) -> int:
         """The minimum number of arguments."""
         return sum(argument.default is None for argument in self.arguments)
 
     @property
-    def most(self) -> int | None:
+    def max_arity(self) -> int | None:
         """The maximum number of arguments, or None if there is no limit."""
         return None if self.name in VARIADIC else len(self.arguments)
 

@@ -23,7 +23,7 @@ FUNCTIONS = {
 
 
 #: Kinds of nodes that can contain a deprecated form.
-LOOKED_AT: tuple[type[ast.Node], ...] = (
+CHECKED_NODES: tuple[type[ast.Node], ...] = (
     ast.Call,
     ast.PatternPredicate,
     ast.CallSubquery,
@@ -33,9 +33,9 @@ LOOKED_AT: tuple[type[ast.Node], ...] = (
 
 
 def warn_of_deprecated(context: Context, nodes: Nodes) -> None:
-    for kind in LOOKED_AT:
+    for kind in CHECKED_NODES:
         for node in nodes.of(kind):
-            found = _found(context, node)
+            found = _deprecation(context, node)
             if found:
                 context.notify(
                     node,
@@ -47,7 +47,7 @@ def warn_of_deprecated(context: Context, nodes: Nodes) -> None:
                 )
 
 
-def _found(context: Context, node: ast.Node) -> str:
+def _deprecation(context: Context, node: ast.Node) -> str:
     """Returns why a node is deprecated, or an empty string if it is not."""
     match node:
         case ast.Call():

@@ -41,7 +41,7 @@ KINDS = {
 }
 
 #: Kinds of nodes that can use names.
-LOOKED_AT: tuple[type[ast.Node], ...] = (
+CHECKED_NODES: tuple[type[ast.Node], ...] = (
     ast.NodePattern,
     ast.RelationshipPattern,
     ast.HasLabels,
@@ -74,7 +74,7 @@ def warn_of_unknown_names(context: Context, nodes: Nodes) -> None:
     }
     missing = [
         use
-        for kind in LOOKED_AT
+        for kind in CHECKED_NODES
         for node in nodes.of(kind)
         if id(node) not in created
         for use in _names_used(context, node)

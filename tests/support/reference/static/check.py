@@ -72,7 +72,7 @@ class Statement:
                 ended = True
                 continue
             if ended:
-                fail_static("InvalidClauseComposition", "a clause behind RETURN")
+                fail_static("InvalidClauseComposition", "a clause after RETURN")
             alone = top and len(part.clauses) == 1
             scope = self.clause(clause, scope, outer, alone=alone)
             if isinstance(clause, ast.Projection) and clause.is_return:

@@ -108,7 +108,7 @@ def _require_larger_fields(fields: Mapping[str, Any], *names: str) -> None:
     """A field requires all larger fields."""
     non_null_fields = [name in fields for name in names]
     if not non_null_fields[0] or non_null_fields != sorted(non_null_fields, reverse=True):
-        _invalid(f"{' and '.join(names)} are given from the greatest on, without a gap")
+        _invalid(f"{' and '.join(names)} must be specified from largest to smallest")
 
 
 def build_clock(fields: Mapping[str, Any], base: int | None) -> int:
@@ -202,7 +202,7 @@ def _requested_zone(fields: Mapping[str, Any]) -> Zone:
     if text is None:
         return None
     if not isinstance(text, str):
-        _invalid("timezone must be a text")
+        _invalid("timezone must be a string")
     return parse.parse_zone(text)
 
 
@@ -310,7 +310,7 @@ def construct(kind: str, argument: Any) -> Any:
         if "year" in argument and argument["year"] is None:
             return None
         if not argument:
-            _invalid(f"a {kind} of nothing")
+            _invalid(f"a {kind} needs at least one field")
         fields = _with_defaults(argument)
         _check_names(kind, fields)
         return _FROM_MAP[kind](fields)
@@ -348,7 +348,7 @@ def construct_duration(argument: Any) -> Duration | None:
     if not isinstance(argument, dict):
         fail("TypeError", "InvalidArgumentValue", f"a duration of {argument!r}")
     if not argument:
-        _invalid("a duration of nothing")
+        _invalid("a duration needs at least one field")
     sums: dict[str, int | float] = {"months": 0, "days": 0, "seconds": 0, "ns": 0}
     for name, number in argument.items():
         if isinstance(number, bool) or not isinstance(number, int | float):
