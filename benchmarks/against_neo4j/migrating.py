@@ -36,15 +36,15 @@ SCHEMA = (
 )
 
 
-def _cells(draw: random.Random) -> dict[str, Callable[[], str]]:
+def _cells(rng: random.Random) -> dict[str, Callable[[], str]]:
     """Return a value generator for each column type."""
-    below = draw.randrange
+    below = rng.randrange
 
     def date() -> str:
         return f"{below(1980, 2030)}-{below(1, 13):02}-{below(1, 29):02}"
 
     def clock() -> str:
-        fraction = draw.choice(["", f".{below(1000):03}", f".{below(10**9):09}"])
+        fraction = rng.choice(["", f".{below(1000):03}", f".{below(10**9):09}"])
         return f"{below(4, 24):02}:{below(60):02}:{below(60):02}{fraction}"
 
     def list_of(item: Callable[[], str]) -> Callable[[], str]:
@@ -52,17 +52,17 @@ def _cells(draw: random.Random) -> dict[str, Callable[[], str]]:
 
     simple: dict[str, Callable[[], str]] = {
         "long": lambda: str(below(-(1 << 63), 1 << 63) >> below(64)),
-        "double": lambda: repr(draw.gauss(0, 1000)),
-        "boolean": lambda: draw.choice(["true", "false"]),
+        "double": lambda: repr(rng.gauss(0, 1000)),
+        "boolean": lambda: rng.choice(["true", "false"]),
         "string": lambda: f"näme {below(10**9)}",
         "date": date,
         "localtime": clock,
         "time": lambda: f"{clock()}+{below(12):02}:30",
         "localdatetime": lambda: f"{date()}T{clock()}",
-        "datetime": lambda: f"{date()}T{clock()}[{draw.choice(ZONES)}]",
+        "datetime": lambda: f"{date()}T{clock()}[{rng.choice(ZONES)}]",
         "duration": lambda: f"P{below(30)}M{below(40)}DT{below(10**5)}.{below(10**9):09}S",
         "point": lambda: (
-            f"{{longitude:{draw.uniform(-180, 180):.6f},latitude:{draw.uniform(-90, 90):.6f}}}"
+            f"{{longitude:{rng.uniform(-180, 180):.6f},latitude:{rng.uniform(-90, 90):.6f}}}"
         ),
     }
     lists = {f"{kind}[]": list_of(item) for kind, item in simple.items()}
@@ -71,16 +71,16 @@ def _cells(draw: random.Random) -> dict[str, Callable[[], str]]:
 
 def generate(directory: Path, relationships: int, seed: int) -> None:
     """Write a file of nodes and one of relationships for each type. Every entity has a value of that type."""
-    draw = random.Random(seed)
-    kinds, nodes = _cells(draw), relationships // RELATIONSHIPS_PER_NODE
+    rng = random.Random(seed)
+    kinds, nodes = _cells(rng), relationships // RELATIONSHIPS_PER_NODE
     for number, (kind, cell) in enumerate(kinds.items()):
         cells = [f'"{cell()}"' for _ in range(DISTINCT_CELLS)]
         ids = range(number, nodes, len(kinds))
         with (directory / f"nodes-{number}.csv").open("w", encoding="utf-8") as file:
             file.write(f"id:ID,name,value:{kind}\n")
-            file.writelines(f"{id},item {id},{draw.choice(cells)}\n" for id in ids)
+            file.writelines(f"{id},item {id},{rng.choice(cells)}\n" for id in ids)
         count = len(range(number, relationships, len(kinds)))
-        columns = (draw.choices(of, k=count) for of in (range(nodes), range(nodes), cells))
+        columns = (rng.choices(of, k=count) for of in (range(nodes), range(nodes), cells))
         with (directory / f"relationships-{number}.csv").open("w", encoding="utf-8") as file:
             file.write(f":START_ID,:END_ID,value:{kind}\n")
             file.writelines(map("{},{},{}\n".format, *columns))

@@ -679,7 +679,7 @@ class Show(Command):
     tail: list[Clause]
     names: list[Expr] = field(default_factory=list)
     #: The key in ``procedures.shown.SHOWN``, and what the other words select.
-    thing: str = ""
+    target: str = ""
     kinds: list[str] = field(default_factory=list)
 
 

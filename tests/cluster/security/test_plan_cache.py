@@ -70,20 +70,20 @@ class Request(NamedTuple):
     user: str = "editor"
 
 
-def similar_requests(template: str, draw: random.Random, count: int) -> Iterator[Request]:
+def similar_requests(template: str, rng: random.Random, count: int) -> Iterator[Request]:
     """Yield requests that differ from a common one in a single place, and in their users."""
     parts = [CHOICES.get(part, [part]) for part in re.split("([#@~])", template)]
     places: list[list[Any]] = [VALUES, ENDS, *parts, ENDS]
     # The first choices are the valid ones, so the common request usually has a plan.
-    common = [draw.choice(choices[:5]) for choices in places]
+    common = [rng.choice(choices[:5]) for choices in places]
     variable = [at for at, choices in enumerate(places) if len(choices) > 1]
     for _ in range(count):
-        chosen, at = common.copy(), draw.choice(variable)
-        chosen[at] = draw.choice(places[at])
-        request = Request("".join(chosen[1:]), {"p": chosen[0]}, draw.choice(["editor", *ROLES]))
+        chosen, at = common.copy(), rng.choice(variable)
+        chosen[at] = rng.choice(places[at])
+        request = Request("".join(chosen[1:]), {"p": chosen[0]}, rng.choice(["editor", *ROLES]))
         yield request
-        if draw.random() < 0.1:
-            yield from ambiguous_pair(request.text, "RETURN 0", draw.choice(list(ROLES)))
+        if rng.random() < 0.1:
+            yield from ambiguous_pair(request.text, "RETURN 0", rng.choice(list(ROLES)))
 
 
 def ambiguous_pair(planted: str, innocent: str, user: str) -> list[Request]:
@@ -162,9 +162,9 @@ def test_queries_that_mean_different_things_do_not_share_a_plan(
 
 @pytest.mark.parametrize("rounds", [2, pytest.param(40, marks=pytest.mark.long)])
 def test_similar_requests_get_the_same_responses_without_a_cache(nodes: Nodes, rounds: int) -> None:
-    draw = random.Random(rounds)
+    rng = random.Random(rounds)
     for template in TEMPLATES * rounds:
-        nodes.compare(list(similar_requests(template, draw, 12)))
+        nodes.compare(list(similar_requests(template, rng, 12)))
     assert nodes.cached.metrics()["samyama_plan_cache_entries"] > 0
     assert nodes.uncached.metrics()["samyama_plan_cache_entries"] == 0
 

@@ -155,7 +155,7 @@ def test_transactions_that_keep_too_many_old_states_are_terminated(node: Node, g
 
 
 def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
-    def rewrite_beside(reader: BoltConnection, version: int) -> None:
+    def rewrite_with_open_reader(reader: BoltConnection, version: int) -> None:
         reader.begin(mode="r")
         reader.run("MATCH (n) RETURN count(n)")
         for i in range(320):
@@ -177,13 +177,13 @@ def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
                 writer.run("CREATE (:Large {i: $i, text: $text + 1})", LARGE | {"i": i})
             # The transaction of an administrator is not terminated, so the writes have to be rejected in time.
             with connect(node) as administrator:
-                rewrite_beside(administrator, 2)
+                rewrite_with_open_reader(administrator, 2)
                 administrator.commit()
             wait_until(
                 "free memory", lambda: memory_bytes(node.pid, "VmRSS") < limit_bytes * 0.8, 120
             )
             with connect(node, "rewriter") as reader:
-                rewrite_beside(reader, 3)
+                rewrite_with_open_reader(reader, 3)
                 wait_until(
                     "the termination", lambda: "terminating transactions" in node.log_text(), 120
                 )

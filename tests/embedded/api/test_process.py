@@ -113,7 +113,7 @@ def test_closing_ends_the_statement_of_another_thread_without_a_panic() -> None:
 #: Each program exits while Python code runs below the engine. The sleeps give Python time to end that thread.
 EXIT = """
 import atexit, itertools, sys, threading, time
-atexit.register(lambda: print(db.execute("RETURN 'a text that is new'").value()))
+atexit.register(lambda: print(db.execute("RETURN 'an uncached query'").value()))
 import samyama, samyama.types
 
 class Slow:
@@ -149,7 +149,7 @@ LONG_TEXT = "work = lambda: db.execute('RETURN 1' + ' ' * 20_000)"
 )
 def test_a_program_can_exit_while_another_thread_uses_a_database(work: str) -> None:
     done = python(EXIT.format(work))
-    assert (done.returncode, done.stdout) == (0, "['a text that is new']\n"), done.stderr
+    assert (done.returncode, done.stdout) == (0, "['an uncached query']\n"), done.stderr
 
 
 @pytest.mark.parametrize(

@@ -10,17 +10,17 @@ import pytest
 import samyama
 
 
-def text(draw: random.Random, *lengths: int) -> str:
-    return "".join(draw.choices("abcé😀", weights=(9, 5, 2, 1, 1), k=draw.choice(lengths)))
+def text(rng: random.Random, *lengths: int) -> str:
+    return "".join(rng.choices("abcé😀", weights=(9, 5, 2, 1, 1), k=rng.choice(lengths)))
 
 
 @pytest.mark.parametrize("pattern", ["(e:T)", "()-[e:T]->()"])
 def test_substrings_are_found_after_changes_and_a_restart(pattern: str, tmp_path: Path) -> None:
-    draw = random.Random(1)
+    rng = random.Random(1)
     values: dict[int, object] = {}
 
     def change(db: samyama.Database, count: int) -> None:
-        new = {i: text(draw, *range(30), 1_100) for i in draw.sample(range(1_500), count)}
+        new = {i: text(rng, *range(30), 1_100) for i in rng.sample(range(1_500), count)}
         values.update(new | {0: 7, 1: ["aaa"], 2: None})
         db.execute(f"MATCH {pattern} SET e.s = $all[e.i]", all=[values[i] for i in range(1_500)])
 
@@ -28,7 +28,7 @@ def test_substrings_are_found_after_changes_and_a_restart(pattern: str, tmp_path
         for operator, holds in (("CONTAINS", str.__contains__), ("ENDS WITH", str.endswith)):
             query = f"MATCH {pattern} WHERE e.s {operator} $part RETURN e.i"
             assert "may contain" in str(db.execute(f"EXPLAIN {query}", part="").consume().plan)
-            for part in [text(draw, length) for length in [*range(14)] * 3]:
+            for part in [text(rng, length) for length in [*range(14)] * 3]:
                 expected = [i for i, s in values.items() if isinstance(s, str) and holds(s, part)]
                 assert sorted(db.execute(query, part=part).value()) == sorted(expected), part
             assert db.execute(query, part=None).value() == []

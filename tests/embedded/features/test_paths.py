@@ -40,9 +40,9 @@ def _shortest(trails: list[Trail], lengths: int) -> list[Trail]:
 
 @pytest.mark.parametrize("seed", range(12))
 def test_paths_match_brute_force(seed: int) -> None:
-    draw = random.Random(seed)
-    nodes = draw.randint(2, 6)
-    edges = [(draw.randrange(nodes), draw.randrange(nodes)) for _ in range(draw.randint(1, 9))]
+    rng = random.Random(seed)
+    nodes = rng.randint(2, 6)
+    edges = [(rng.randrange(nodes), rng.randrange(nodes)) for _ in range(rng.randint(1, 9))]
     with samyama.open() as db:
         db.execute("UNWIND range(0, $n - 1) AS i CREATE (:V {i: i})", n=nodes).consume()
         create = "UNWIND $e AS e MATCH (a:V {i: e[0]}), (b:V {i: e[1]}) CREATE (a)-[:R]->(b)"

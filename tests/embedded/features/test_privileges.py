@@ -15,7 +15,7 @@ from samyama._cypher.procedures import shown
 from samyama._engine.procedures import built_in
 
 #: The qualifiers that follow each kind of privilege. Some names need backticks.
-BEHIND = {
+QUALIFIERS = {
     "properties": "{name, `first name`}",
     "labels": "Person, `Old ``Person`",
     "users": "(ada, `o'neil`)",
@@ -23,7 +23,7 @@ BEHIND = {
     "FUNCTION": "apoc.coll.max",
     "SETTING": "listen.*",
 }
-PLACES = {
+SCOPES = {
     "GRAPH": ("GRAPH *", "HOME GRAPH", "GRAPHS films, `my-graph`"),
     "DATABASE": ("DATABASE *", "HOME DATABASE", "DATABASES films, `my-graph`"),
     "DBMS": ("DBMS",),
@@ -33,11 +33,11 @@ PLACES = {
 
 def grants(privilege: Privilege) -> list[str]:
     """The commands that grant a privilege in each scope, with and without element names."""
-    behind = "".join(text for kind, text in BEHIND.items() if kind in privilege.takes)
+    qualifier = "".join(text for kind, text in QUALIFIERS.items() if kind in privilege.takes)
     elements = ["", "NODES Person, `Old Person`", "ELEMENTS *"]
     return [
-        f"GRANT {privilege.words} {behind} ON {place} {element} TO tested"
-        for place in PLACES[privilege.on]
+        f"GRANT {privilege.words} {qualifier} ON {place} {element} TO tested"
+        for place in SCOPES[privilege.on]
         for element in (elements if "entities" in privilege.takes else [""])
     ]
 
@@ -73,7 +73,7 @@ def test_every_privilege_is_shown_as_the_command_that_grants_it() -> None:
 def test_requirements_refer_to_existing_names() -> None:
     """Each action can be granted, and each command and procedure of the tables exists."""
     granted = {privilege.action for privilege in PRIVILEGES}
-    of_show = {thing: entry.requires for thing, entry in shown.SHOWN.items()}
+    of_show = {target: entry.requires for target, entry in shown.SHOWN.items()}
     for table in (
         COMMANDS,
         {procedure.name: procedure.privileges for procedure in built_in().all()},

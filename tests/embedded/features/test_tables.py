@@ -161,8 +161,8 @@ def test_every_procedure_runs() -> None:
             ):
                 given = given.replace("[]", "['A']")
                 columns = ", ".join(procedure.column_names)
-                behind = f" YIELD {columns} RETURN {columns}" if columns else ""
-                result = db.execute(f"MATCH (a:A)-[r:T]->() CALL {procedure.name}({given}){behind}")
+                suffix = f" YIELD {columns} RETURN {columns}" if columns else ""
+                result = db.execute(f"MATCH (a:A)-[r:T]->() CALL {procedure.name}({given}){suffix}")
             else:
                 result = db.execute(f"CALL {procedure.name}({given})")
             assert result.keys() == procedure.column_names, procedure.name

@@ -30,10 +30,10 @@ _FACTORS = (0, 1, 40, 1_000, 100_000)
 
 def with_distorted_counts(catalog: Catalog, seed: int) -> Catalog:
     """Return the catalogue with each count distorted independently."""
-    draw = random.Random(seed)
+    rng = random.Random(seed)
 
     def distort(count: int) -> int:
-        return (count + 1) * draw.choice(_FACTORS)
+        return (count + 1) * rng.choice(_FACTORS)
 
     return msgspec.structs.replace(
         catalog,

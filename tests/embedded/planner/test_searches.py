@@ -15,12 +15,12 @@ ARROWS = {"->": ("-", "->"), "<-": ("<-", "-"), "--": ("-", "-")}
 
 @pytest.fixture(scope="module", params=range(12))
 def graph(request: pytest.FixtureRequest) -> Iterator[samyama.Database]:
-    draw = random.Random(request.param)
+    rng = random.Random(request.param)
     with samyama.open() as db:
         db.execute("UNWIND range(1, $n) AS i CREATE (:N {i: i})", n=NODES).consume()
         # Few nodes get most of the relationships, so that loops, parallels and cycles abound.
         pairs = [
-            [draw.randint(1, NODES), draw.randint(1, draw.randint(1, NODES)), draw.choice((1, 2))]
+            [rng.randint(1, NODES), rng.randint(1, rng.randint(1, NODES)), rng.choice((1, 2))]
             for _ in range(RELATIONSHIPS)
         ]
         db.execute(

@@ -20,11 +20,11 @@ def text(kind: str, parts: tuple[Any, ...]) -> str:
         case "time":
             return _clock(parts[0]) + _offset(parts[1])
         case "local_datetime":
-            return _moment(*parts)
+            return _local_datetime(*parts)
         case "datetime":
             seconds, nanoseconds, offset, zone = parts
             named = f"[{zone}]" if zone else ""
-            return _moment(seconds + offset, nanoseconds) + _offset(offset) + named
+            return _local_datetime(seconds + offset, nanoseconds) + _offset(offset) + named
         case "duration":
             return _duration(*parts)
         case _:
@@ -58,7 +58,7 @@ def _clock(nanoseconds: int) -> str:
     return f"{hours:02}:{minutes:02}{tail}"
 
 
-def _moment(seconds: int, nanoseconds: int) -> str:
+def _local_datetime(seconds: int, nanoseconds: int) -> str:
     days, rest = divmod(seconds, _DAY_S)
     return f"{_date(days)}T{_clock(rest * _SECOND_NS + nanoseconds)}"
 

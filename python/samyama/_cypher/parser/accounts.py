@@ -159,33 +159,33 @@ class Accounts(Privileges):
             word for word in ("ALL", "POPULATED", "SUPPORTED", "CURRENT") if self.is_word(word, 1)
         ]
         place += len(kinds)
-        thing = self.uppers[self.at + place].removesuffix("S")
-        if thing not in (*KINDS, "PRIVILEGE") or self.is_word("DEFINED", place + 1):
+        target = self.uppers[self.at + place].removesuffix("S")
+        if target not in (*KINDS, "PRIVILEGE") or self.is_word("DEFINED", place + 1):
             return None
         if kinds == ["SUPPORTED"]:
             self.fail("SHOW SUPPORTED PRIVILEGES is not supported", e.NOT_SUPPORTED)
-        allowed = {"USER": ["CURRENT"], "ROLE": ["ALL", "POPULATED"], "PRIVILEGE": ["ALL"]}[thing]
+        allowed = {"USER": ["CURRENT"], "ROLE": ["ALL", "POPULATED"], "PRIVILEGE": ["ALL"]}[target]
         if any(kind not in allowed for kind in kinds):
-            self.fail(f"SHOW {kinds[0]} {thing}S does not exist", at=start)
+            self.fail(f"SHOW {kinds[0]} {target}S does not exist", at=start)
         self.at += place + 1
         names: list[ast.Expr] = []
-        if not kinds and thing in KINDS:
-            names, thing = self._owners(thing)
+        if not kinds and target in KINDS:
+            names, target = self._owners(target)
         elif kinds == ["CURRENT"]:
-            thing = "CURRENT USER"
-        if thing == "USER" and self.accept_words("WITH", "AUTH"):
-            thing += " WITH AUTH"
-        elif thing == "ROLE" and (
+            target = "CURRENT USER"
+        if target == "USER" and self.accept_words("WITH", "AUTH"):
+            target += " WITH AUTH"
+        elif target == "ROLE" and (
             self.accept_words("WITH", "USERS") or self.accept_words("WITH", "USER")
         ):
-            thing += " WITH USER"
-        elif thing.endswith("PRIVILEGE") and self.accept_word("AS"):
+            target += " WITH USER"
+        elif target.endswith("PRIVILEGE") and self.accept_word("AS"):
             kinds = ["REVOKE"] if self.accept_word("REVOKE") else []
             if not self.accept_word("COMMANDS"):
                 self.expect_word("COMMAND")
-            thing += " COMMAND"
+            target += " COMMAND"
         what = self.text[start : self.end()][len("SHOW") :].strip()
-        return ast.Show(start, 0, what, None, False, None, [], names, thing, kinds)
+        return ast.Show(start, 0, what, None, False, None, [], names, target, kinds)
 
     def _owners(self, kind: str) -> tuple[list[ast.Expr], str]:
         """Parses the names before PRIVILEGES. Returns them, and the key of what is shown."""

@@ -264,7 +264,7 @@ class Commands(Databases):
         """Parses ``SHOW ALIASES [name] FOR DATABASES``."""
         start = self.start()
         self.at += 2
-        show = ast.Show(start, 0, "ALIASES", None, False, None, [], thing="ALIAS")
+        show = ast.Show(start, 0, "ALIASES", None, False, None, [], target="ALIAS")
         if not self.is_word("FOR"):
             show.names = [self.database_name()]
         self.expect_word("FOR")
@@ -278,7 +278,7 @@ class Commands(Databases):
         start = self.start()
         self.at += 1
         words: list[str] = []
-        while (thing := show_target(self.uppers[self.at])) is None:
+        while (target := show_target(self.uppers[self.at])) is None:
             if not self.is_name() or self.uppers[self.at] in ("YIELD", "WHERE", "RETURN"):
                 things = "aliases, constraints, databases, functions, indexes, privileges, procedures, roles"
                 message = (
@@ -289,11 +289,11 @@ class Commands(Databases):
             words.append(self.uppers[self.at])
             self.at += 1
         what = " ".join([*words, self.uppers[self.at]])
-        if words and not re.fullmatch(SHOWN[thing].words, " ".join(words)):
+        if words and not re.fullmatch(SHOWN[target].words, " ".join(words)):
             self.fail(f"Invalid input '{' '.join(words)}' in SHOW {what}", at=start)
         self.at += 1
         kinds = [kind for word in words for kind in KINDS.get(word, [word])]
-        if thing in ("FUNCTION", "PROCEDURE") and self.accept_word("EXECUTABLE"):
+        if target in ("FUNCTION", "PROCEDURE") and self.accept_word("EXECUTABLE"):
             kinds.append("EXECUTABLE")
             if self.accept_word("BY") and not self.accept_words("CURRENT", "USER"):
                 message = (
@@ -301,9 +301,9 @@ class Commands(Databases):
                     " impersonate that user, or SHOW USER name PRIVILEGES"
                 )
                 self.fail(message, e.NOT_SUPPORTED)
-        names = self._shown_names() if SHOWN[thing].takes_names else []
+        names = self._shown_names() if SHOWN[target].takes_names else []
         return self._finish_show(
-            ast.Show(start, 0, what, None, False, None, [], names, thing, kinds)
+            ast.Show(start, 0, what, None, False, None, [], names, target, kinds)
         )
 
     def _terminate(self) -> ast.Command:
@@ -311,7 +311,7 @@ class Commands(Databases):
         self.expect_word("TERMINATE")
         if not (self.accept_word("TRANSACTION") or self.accept_word("TRANSACTIONS")):
             self.fail_expected("TRANSACTIONS")
-        show = ast.Show(start, 0, "TERMINATED", None, False, None, [], thing="TERMINATED")
+        show = ast.Show(start, 0, "TERMINATED", None, False, None, [], target="TERMINATED")
         show.names = self._shown_names()
         if not show.names:
             self.fail_expected("a transaction id as a string")

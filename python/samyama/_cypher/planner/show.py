@@ -19,9 +19,9 @@ __all__ = ["plan_show"]
 
 def plan_show(context: Context, command: ast.Show) -> tuple[p.Operator, list[Column]]:
     assert command.yields is not None, "checked by semantic analysis"
-    shown = SHOWN[command.thing]
+    shown = SHOWN[command.target]
     context.require(*shown.requires)
-    context.reads_system = command.thing in OF_SYSTEM
+    context.reads_system = command.target in OF_SYSTEM
     context.shows_transactions = shown.source in ("transactions", "terminate")
     found = {column: context.new_slot() for column in dict(command.yields)}
     if shown.source in ("functions", "procedures"):
@@ -61,7 +61,7 @@ def _names(context: Context, command: ast.Show) -> p.Expression:
 def _table(context: Context, command: ast.Show, found: dict[str, int]) -> p.Operator:
     """Returns the operator that writes the constant rows of functions or procedures into the slots of their columns."""
     wanted, row = list(dict.fromkeys([*found, "name"])), context.new_slot()
-    table = rows(SHOWN[command.thing].source, context.registry)
+    table = rows(SHOWN[command.target].source, context.registry)
     if "BUILT" in command.kinds or "DEFINED" in command.kinds:
         table = [entry for entry in table if entry["isBuiltIn"] == ("BUILT" in command.kinds)]
     items = [
@@ -72,7 +72,7 @@ def _table(context: Context, command: ast.Show, found: dict[str, int]) -> p.Oper
         source = p.ProcedureCall(
             input=source,
             name="engine.ifExecutable",
-            arguments=[p.Literal(command.thing), p.Property(p.Slot(row), "name")],
+            arguments=[p.Literal(command.target), p.Property(p.Slot(row), "name")],
             yield_columns=["name"],
             yield_slots=[context.new_slot()],
         )

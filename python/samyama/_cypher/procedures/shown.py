@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 __all__ = ["KINDS", "OF_SYSTEM", "SHOWN", "Shown", "show_target"]
 
-#: The kinds that the words before the thing to show select, where they are not the words themselves.
+#: The kinds that the words before the target to show select, where they are not the words themselves.
 KINDS = {
     "UNIQUENESS": ["UNIQUE"],
     "REL": ["RELATIONSHIP"],
@@ -61,7 +61,7 @@ OF_SYSTEM = {
     "OWN PRIVILEGE COMMAND": Shown("privilegeCommands", 1, kinds=("USER", "CURRENT")),
 }
 
-#: All commands by the thing they show, in the singular: INDEX for ``SHOW RANGE INDEXES``.
+#: All commands by the target they show, in the singular: INDEX for ``SHOW RANGE INDEXES``.
 SHOWN = {
     "INDEX": Shown(
         "indexes", 12, ("show_index",), words="ALL|RANGE|TEXT|POINT|LOOKUP|FULLTEXT|VECTOR|BTREE"

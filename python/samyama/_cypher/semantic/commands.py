@@ -37,7 +37,7 @@ def analyse_command(queries: Queries, command: ast.Command) -> None:
 
 
 def _show(queries: Queries, command: ast.Show) -> None:
-    shown = SHOWN[command.thing]
+    shown = SHOWN[command.target]
     scope = Scope()
     pairs = _yields(queries, command, shown)
     for _, variable in pairs:

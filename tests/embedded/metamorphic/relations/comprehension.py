@@ -8,7 +8,7 @@ from tests.embedded.metamorphic.linear import fresh_name, same, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 from tests.support.reference.tree import replace
 
 from samyama._cypher import ast
@@ -52,4 +52,4 @@ class Comprehension:
         changed = replace(tree, fold)
         if not found:
             raise NoVerdict
-        return same(bench, query, [written(changed, "\n")])
+        return same(bench, query, [unparse_query(changed, "\n")])

@@ -19,7 +19,7 @@ from tests.embedded.metamorphic.linear import (
 )
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 
 from samyama._cypher import ast
 
@@ -63,5 +63,5 @@ class Directions:
         for directed in (along, against):
             changed = replace_node(tree, step, directed)
             assert isinstance(changed, ast.Query), "the rewrite returns a query"
-            parts.append(written(changed, "\n"))
+            parts.append(unparse_query(changed, "\n"))
         return sums_up(bench, query, parts)

@@ -11,7 +11,7 @@ from tests.embedded.metamorphic.linear import same, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
 from tests.support.generators.unparse import name as quoted
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 
 from samyama._cypher import ast
 
@@ -34,7 +34,7 @@ class Distinct:
                 raise NoVerdict
             if last.order or last.skip or last.limit:
                 raise NoVerdict
-        plain = written(tree, "\n")
+        plain = unparse_query(tree, "\n")
         columns = ", ".join(map(quoted, query.columns))
         base = f"CALL () {{ {plain} }}\nRETURN DISTINCT {columns}"
         forms = (

@@ -15,7 +15,7 @@ from tests.embedded.metamorphic.check import Fault, NoVerdict
 from tests.embedded.metamorphic.linear import replace_node, same, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 from tests.support.reference.tree import aggregates_in, children
 
 from samyama._cypher import ast
@@ -78,7 +78,7 @@ class Expressions:
         other = choices.pick(_equivalent(place))
         changed = replace_node(tree, place, other)
         assert isinstance(changed, ast.Query), "the rewrite returns a query"
-        return same(bench, query, [written(changed, "\n")])
+        return same(bench, query, [unparse_query(changed, "\n")])
 
 
 def _replaceable(node: ast.Node) -> list[ast.Expr]:

@@ -8,7 +8,7 @@ from tests.embedded.metamorphic.check import Fault, NoVerdict
 from tests.embedded.metamorphic.linear import fresh_name, same, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 
 from samyama._cypher import ast
 from samyama._cypher.parser import parse
@@ -52,4 +52,4 @@ class InsertedClauses:
         body = parse(f"WITH 1 AS one {form} RETURN 1").body
         assert isinstance(body, ast.Query), "it is a query"
         part.clauses = [*part.clauses[:at], body.parts[0].clauses[1], *part.clauses[at:]]
-        return same(bench, query, [written(tree, "\n")])
+        return same(bench, query, [unparse_query(tree, "\n")])

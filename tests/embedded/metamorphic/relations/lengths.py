@@ -18,7 +18,7 @@ from tests.embedded.metamorphic.linear import (
 )
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 
 from samyama._cypher import ast
 
@@ -56,5 +56,5 @@ class Lengths:
                 exact = dataclasses.replace(step, length=(length, length))
             changed = replace_node(tree, step, exact)
             assert isinstance(changed, ast.Query), "the rewrite returns a query"
-            parts.append(written(changed, "\n"))
+            parts.append(unparse_query(changed, "\n"))
         return sums_up(bench, query, parts)

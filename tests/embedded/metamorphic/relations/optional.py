@@ -10,7 +10,7 @@ from tests.embedded.metamorphic.linear import clauses_of, finished, require_line
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 from tests.support.reference.matching import new_names
 
 from samyama._cypher import ast
@@ -71,6 +71,6 @@ class Optional:
 
         def having(*middle: ast.Clause) -> str:
             tree.parts[0].clauses = [*clauses[:place], *middle, *clauses[place + 1 :]]
-            return written(tree, "\n")
+            return unparse_query(tree, "\n")
 
         return sums_up(bench, query, [having(inner), having(missing, rest)])

@@ -11,7 +11,7 @@ from tests.embedded.metamorphic.check import Fault, NoVerdict
 from tests.embedded.metamorphic.linear import clauses_of, finished, require_linear, sums_up, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 
 from samyama._cypher import ast
 
@@ -50,7 +50,7 @@ class Partition:
             chosen.where = where
             tree = tree_of(query)
             tree.parts[0].clauses = clauses
-            return written(tree, "\n")
+            return unparse_query(tree, "\n")
 
         whole = having(None)
         parts = [

@@ -13,7 +13,7 @@ from tests.embedded.metamorphic.linear import same, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 from tests.support.reference.tree import replace
 
 from samyama._cypher import ast
@@ -63,4 +63,4 @@ class PermutedParts:
         tree = replace(tree_of(query), shuffle)
         if not found:
             raise NoVerdict
-        return same(bench, query, [written(tree, "\n")])
+        return same(bench, query, [unparse_query(tree, "\n")])

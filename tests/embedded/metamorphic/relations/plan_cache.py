@@ -14,7 +14,7 @@ from tests.embedded.metamorphic.check import Fault, NoVerdict
 from tests.embedded.metamorphic.linear import differ, replace_node, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 from tests.support.reference.tree import children
 
 from samyama._cypher import ast
@@ -80,7 +80,7 @@ class PlanCache:
             parameters[name] = literal.value
             changed = replace_node(changed, literal, ast.Parameter(0, 0, name))
         assert isinstance(changed, ast.Query), "the rewrite returns a query"
-        return written(changed, "\n"), parameters
+        return unparse_query(changed, "\n"), parameters
 
     def _with_others(self, tree: ast.Query, literals: list[ast.Literal]) -> str:
         changed: ast.Node = tree
@@ -89,4 +89,4 @@ class PlanCache:
             other = value + "z" if isinstance(value, str) else (value or 0) + 1
             changed = replace_node(changed, literal, ast.Literal(0, 0, other))
         assert isinstance(changed, ast.Query), "the rewrite returns a query"
-        return written(changed, "\n")
+        return unparse_query(changed, "\n")

@@ -12,7 +12,7 @@ from tests.embedded.metamorphic.check import Fault, NoVerdict
 from tests.embedded.metamorphic.linear import same, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 from tests.support.reference.tree import replace
 
 from samyama._cypher import ast
@@ -56,4 +56,4 @@ class ReversedPaths:
         tree = replace(tree_of(query), turn)
         if not found:
             raise NoVerdict
-        return same(bench, query, [written(tree, "\n")])
+        return same(bench, query, [unparse_query(tree, "\n")])

@@ -11,7 +11,7 @@ from tests.embedded.metamorphic.linear import clauses_of, require_linear, run_al
 from tests.embedded.metamorphic.relations.permuted_parts import PermutedParts
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 
 from samyama._cypher import ast
 
@@ -36,7 +36,7 @@ class SplitMatch:
         first = dataclasses.replace(clause, paths=clause.paths[:1], where=None)
         rest = dataclasses.replace(clause, paths=clause.paths[1:])
         tree.parts[0].clauses = [*clauses[:at], first, rest, *clauses[at + 1 :]]
-        texts = [query.text, written(tree, "\n")]
+        texts = [query.text, unparse_query(tree, "\n")]
         results = run_all(bench, texts)
         executed = list(zip(texts, results, strict=True))
         if any(result.error for result in results):

@@ -8,7 +8,7 @@ from tests.embedded.metamorphic.linear import same, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 from tests.support.reference.tree import replace
 
 from samyama._cypher import ast
@@ -64,7 +64,7 @@ class Subqueries:
         others = [
             text
             for rule in (_exists_by_count, _count_by_collect)
-            if (text := written(replace(tree, rule), "\n")) != written(tree, "\n")
+            if (text := unparse_query(replace(tree, rule), "\n")) != unparse_query(tree, "\n")
         ]
         if not others:
             raise NoVerdict

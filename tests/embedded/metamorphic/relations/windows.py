@@ -12,7 +12,7 @@ from tests.embedded.metamorphic.linear import clauses_of, differ, run_all, tree_
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import COMPARABLE, Scope
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 
 from samyama._cypher import ast
 
@@ -55,7 +55,7 @@ class Windows:
             end = tree.parts[0].clauses[-1]
             assert isinstance(end, ast.Projection), "checked above"
             end.skip, end.limit = ast.Literal(0, 0, number * size), ast.Literal(0, 0, size)
-            texts.append(written(tree, "\n"))
+            texts.append(unparse_query(tree, "\n"))
         results = run_all(bench, texts)
         executed = [(query.text, whole), *zip(texts, results, strict=True)]
         if any(result.error for result in results):

@@ -8,7 +8,7 @@ from tests.embedded.metamorphic.linear import same, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
 from tests.support.generators.unparse import name as quoted
-from tests.support.generators.unparse import query as written
+from tests.support.generators.unparse import query as unparse_query
 
 __all__ = ["WrappedQuery"]
 
@@ -20,7 +20,7 @@ class WrappedQuery:
         return generate_query(choices)
 
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
-        inner = written(tree_of(query), "\n")
+        inner = unparse_query(tree_of(query), "\n")
         columns = ", ".join(map(quoted, query.columns))
         forms = (
             f"CALL () {{ {inner} }}\nRETURN {columns}",

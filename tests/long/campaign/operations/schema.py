@@ -50,7 +50,7 @@ def create_constraint(run: Run) -> None:
 
 
 @operation(2)
-def build_beside_writes(run: Run) -> None:
+def build_during_writes(run: Run) -> None:
     """An index or constraint on enough nodes for a background build catches up with the writes before its commit."""
     database = run.pick(run.model.writable())
     name, address = (

@@ -30,10 +30,10 @@ def is_temporal(name: str) -> bool:
 
 
 def _now(context: Context, kind_: str, zone: Any) -> Any:
-    moment = DateTime(context.now_ns, 0)
+    instant = DateTime(context.now_ns, 0)
     if zone is not None:
-        moment = convert(moment, parse_zone(zone))
-    return construct(kind_, moment)
+        instant = convert(instant, parse_zone(zone))
+    return construct(kind_, instant)
 
 
 def _epoch(seconds: Any, nanoseconds: Any) -> DateTime:
