@@ -87,7 +87,7 @@ def measure_node(nodes: int, batch: int) -> Iterator[Measurement]:
     """Fill a server, start it from a snapshot, and delete everything."""
     with Cluster(1) as cluster:
         node = cluster.leader()
-        empty_bytes, empty_s = memory_bytes(node.pid, "VmRSS"), _processor_s(node)
+        empty_bytes, empty_s = memory_bytes(node.pid, "VmRSS"), _cpu_s(node)
 
         def memory(name: str, field: str) -> Measurement:
             return Measurement(
@@ -97,7 +97,7 @@ def measure_node(nodes: int, batch: int) -> Iterator[Measurement]:
             )
 
         yield from _fill(node, nodes, batch)
-        yield Measurement("creating the graph", _processor_s(node) - empty_s, "s of CPU")
+        yield Measurement("creating the graph", _cpu_s(node) - empty_s, "s of CPU")
         yield memory("peak during creation, with the log", "VmHWM")
         _take_snapshot(cluster, node)
         node.stop()
@@ -106,13 +106,13 @@ def measure_node(nodes: int, batch: int) -> Iterator[Measurement]:
         start_s = time.perf_counter() - began
         yield Measurement("startup without a graph", empty_s, "s of CPU")
         yield Measurement("startup from a snapshot", start_s, "s of wall time")
-        yield Measurement("startup from a snapshot", _processor_s(node), "s of CPU")
+        yield Measurement("startup from a snapshot", _cpu_s(node), "s of CPU")
         yield memory("peak during that startup", "VmHWM")
-        before_s = _processor_s(node)
+        before_s = _cpu_s(node)
         with _connected(node) as session:
             while node.status().nodes:
                 session.run(DELETE).consume()
-        yield Measurement("deleting the graph", _processor_s(node) - before_s, "s of CPU")
+        yield Measurement("deleting the graph", _cpu_s(node) - before_s, "s of CPU")
 
 
 def _fill(node: Node, nodes: int, batch: int) -> Iterator[Measurement]:
@@ -131,14 +131,14 @@ def _fill(node: Node, nodes: int, batch: int) -> Iterator[Measurement]:
         session.run(INDEX).consume()
         for kind, statement, count, row in loads:
             session.run(statement, rows=[]).consume()
-            before_s, waited_s = _processor_s(node), 0.0
+            before_s, waited_s = _cpu_s(node), 0.0
             for first in range(0, count, batch):
                 rows = [row(i) for i in range(first, min(first + batch, count))]
                 started = time.perf_counter()
                 session.run(statement, rows=rows).consume()
                 waited_s += time.perf_counter() - started
             name = f"a graph of {nodes:,} nodes: creating {kind}"
-            yield Measurement(name, (_processor_s(node) - before_s) / count * 1e6, "µs of CPU each")
+            yield Measurement(name, (_cpu_s(node) - before_s) / count * 1e6, "µs of CPU each")
             yield Measurement(name, count / waited_s, "a second")
     status = node.status()
     if (status.nodes, status.relationships) != (nodes, relationships):
@@ -166,7 +166,7 @@ def _connected(node: Node) -> Iterator[samyama.Session]:
         yield remote.session()
 
 
-def _processor_s(node: Node) -> float:
+def _cpu_s(node: Node) -> float:
     """Return the CPU time of a node, including that of threads that have ended."""
     fields = Path(f"/proc/{node.pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")

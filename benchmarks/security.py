@@ -1,7 +1,7 @@
 """Measures the overhead of authentication, and of authentication with TLS.
 
 The three kinds of clusters run at the same time and are measured alternately, so that machine noise affects them
-equally. The load generator has a processor of its own, because clients encrypt on their own machines.
+equally. The load generator has a core of its own, because clients encrypt on their own machines.
 """
 
 from __future__ import annotations

@@ -95,7 +95,7 @@ def _line(name: str, cells: list[str]) -> str:
 def _row(measurements: Measurements) -> str:
     if measurements.problem:
         return _line(measurements.name, [" ".join(measurements.problem.split())])
-    times = [*measurements.elapsed_ms.values(), *measurements.processor_ms.values()]
+    times = [*measurements.elapsed_ms.values(), *measurements.cpu_ms.values()]
     ratio = [f"{measurements.ratio:.2f}"] if measurements.ratio else []
     return _line(measurements.name, [f"{time:.3f}" for time in times] + ratio)
 

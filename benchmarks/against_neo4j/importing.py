@@ -75,7 +75,7 @@ def main() -> None:
         per_s = (done["nodes"] + done["relationships"]) / done["build_s"]
         print(
             f"{csv_mib:,} MiB of CSV became a snapshot of {done['size_bytes'] >> 20:,} MiB in {done['build_s']:.1f} s"
-            f" ({done['build_processor_s']:.1f} s of CPU, peak {peak_mib:,} MiB): {per_s:,.0f} rows/s\n"
+            f" ({done['build_cpu_s']:.1f} s of CPU, peak {peak_mib:,} MiB): {per_s:,.0f} rows/s\n"
             f"all three members had it after {done['total_s']:.1f} s"
         )
         for node in cluster:

@@ -32,8 +32,8 @@ class Measurements:
     rows_compared: int = 0
     requests: int = 0
     elapsed_ms: dict[str, float] = field(default_factory=dict)
-    processor_ms: dict[str, float] = field(default_factory=dict)
-    #: The share of Neo4j's CPU time that Java's compilers took. It is not counted in ``processor_ms``.
+    cpu_ms: dict[str, float] = field(default_factory=dict)
+    #: The share of Neo4j's CPU time that Java's compilers took. It is not counted in ``cpu_ms``.
     compiling: float = 0.0
     #: Neo4j's elapsed time divided by Samyama's.
     ratio: float | None = None
@@ -111,9 +111,9 @@ class Trial:
         for number in range(rounds):
             requests = self._requests(count)
             for server in self.servers[:: -1 if number % 2 else 1]:
-                compiled, before = _compilers_s(server), _processor_s(server.pid)
+                compiled, before = _compilers_s(server), _cpu_s(server.pid)
                 elapsed[server.name].append(list(map(server.connection.seconds, requests)))
-                compiled, used = _compilers_s(server) - compiled, _processor_s(server.pid) - before
+                compiled, used = _compilers_s(server) - compiled, _cpu_s(server.pid) - before
                 processor[server.name].append(max(0, used - compiled) / count)
                 self.measurements.compiling += compiled and compiled / max(used, compiled) / rounds
         measurements = self.measurements
@@ -121,7 +121,7 @@ class Trial:
         for name, times in elapsed.items():
             medians = map(statistics.median, zip(*times, strict=True))
             measurements.elapsed_ms[name] = 1000 * statistics.mean(medians)
-            measurements.processor_ms[name] = 1000 * statistics.median(processor[name])
+            measurements.cpu_ms[name] = 1000 * statistics.median(processor[name])
         if "neo4j" in elapsed:
             measurements.ratio = (
                 measurements.elapsed_ms["neo4j"] / measurements.elapsed_ms["samyama"]
@@ -135,7 +135,7 @@ class Trial:
 
 def working_s(server: Server) -> float:
     """Return a server's CPU time, excluding JIT compilation."""
-    return _processor_s(server.pid) - _compilers_s(server)
+    return _cpu_s(server.pid) - _compilers_s(server)
 
 
 def _compilers_s(server: Server) -> float:
@@ -144,7 +144,7 @@ def _compilers_s(server: Server) -> float:
     return sum(seconds for name, seconds in cpu_seconds(server.pid).items() if "Compiler" in name)
 
 
-def _processor_s(pid: int) -> float:
+def _cpu_s(pid: int) -> float:
     """Return the CPU time of a process, including threads that have ended."""
     # This is the clock that clock_getcpuclockid returns on Linux. Python does not offer that function.
     return time.clock_gettime(~pid << 3 | 2)

@@ -130,14 +130,14 @@ def _read_only_s(uri: str) -> float:
     return time.monotonic() - started
 
 
-def _processor_s(pid: int | None) -> float:
+def _cpu_s(pid: int | None) -> float:
     return sum(psutil.Process(pid).cpu_times()[:2])
 
 
 def _migrate(neo4j: Neo4j, directory: Path) -> float:
     """Print the measurements of a migration, and return its time."""
     with Cluster(1, directory=directory) as cluster:
-        node, neo4j_before_s = cluster.nodes[0], _processor_s(neo4j.pid)
+        node, neo4j_before_s = cluster.nodes[0], _cpu_s(neo4j.pid)
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
         done = _samyama(
             "migrate", f"neo4j://{neo4j.address}", "--to", node.neo4j_uri, "--database", "items"
@@ -150,8 +150,8 @@ def _migrate(neo4j: Neo4j, directory: Path) -> float:
             f"migrate: {done['nodes']:,} nodes, {done['relationships']:,} relationships and"
             f" {len(done['schema'])} indexes and constraints in {done['total_s']:.1f} s\n"
             f"  steps: {', '.join(f'{step} {s:.1f} s' for step, s in done['steps_s'].items())}\n"
-            f"  processor: the command {command_s:.1f} s (peak {after.ru_maxrss >> 10:,} MiB),"
-            f" Neo4j {_processor_s(neo4j.pid) - neo4j_before_s:.1f} s, the node {_processor_s(node.pid):.1f} s\n"
+            f"  CPU: the command {command_s:.1f} s (peak {after.ru_maxrss >> 10:,} MiB),"
+            f" Neo4j {_cpu_s(neo4j.pid) - neo4j_before_s:.1f} s, the node {_cpu_s(node.pid):.1f} s\n"
             f"  comparison: {'equal' if done['equal'] else 'DIFFERENT'} in {len(done['sums'])} sets of labels"
             f" and types, sum of hashes {hashes:032x}",
             flush=True,

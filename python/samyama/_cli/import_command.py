@@ -141,12 +141,12 @@ def command(
         tempfile.TemporaryFile() as spool,
     ):
         sink = snapshot_sink(to, database, timeout_s)
-        started, started_processor = time.monotonic(), time.process_time()
+        started, started_cpu = time.monotonic(), time.process_time()
         groups = [parse_group(text, dialect, of_nodes=True) for text in nodes]
         groups += [parse_group(text, dialect, of_nodes=False) for text in relationships]
         source = ParquetSource(export, rejects) if export else FileSource(groups, dialect, rejects)
         seed = source.encode(spool, progress)
-        build_s, processor_s = time.monotonic() - started, time.process_time() - started_processor
+        build_s, cpu_s = time.monotonic() - started, time.process_time() - started_cpu
         sink.load(seed, source.schema, progress)
     total_s = time.monotonic() - started
     if as_json:
@@ -154,7 +154,7 @@ def command(
             key: getattr(seed, key)
             for key in ("nodes", "relationships", "size_bytes", "fingerprint")
         }
-        times = {"build_s": build_s, "build_processor_s": processor_s, "total_s": total_s}
+        times = {"build_s": build_s, "build_cpu_s": cpu_s, "total_s": total_s}
         echo(json.dumps(about | {"rejected": rejects.count} | times))
         return
     echo(

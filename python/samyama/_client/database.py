@@ -171,7 +171,7 @@ class Database(BaseDatabase):
     def register(self, code: UserCode) -> None:
         """Let queries of this database call Python code. It replaces a procedure or function with the same name.
 
-        The code runs on threads of this process, and several calls can run at once.
+        The code runs on threads of this process, and several calls can run concurrently.
 
         Args:
             code: A function with the decorator :func:`samyama.procedure` or :func:`samyama.function`.

@@ -81,7 +81,7 @@ class Script:
         (directory / "steps.jsonl").touch()
         code = _execute(self.command(application), application, server, directory)
         steps = map(json.loads, (directory / "steps.jsonl").read_text("utf-8").splitlines())
-        outcomes = {step["step"]: Outcome(step.get("error"), step.get("answer")) for step in steps}
+        outcomes = {step["step"]: Outcome(step.get("error"), step.get("result")) for step in steps}
         return outcomes | {"the script ends": Outcome(f"exit code {code}" if code else None)}
 
 

@@ -216,7 +216,7 @@ def test_numeric_settings_name_their_unit() -> None:
             )
             if isinstance(bare, msgspec.inspect.IntType):
                 assert field.name.endswith(units), (
-                    f"{section.name}.{field.name}: the unit stands last in the name"
+                    f"{section.name}.{field.name}: the name must end in its unit"
                 )
 
 

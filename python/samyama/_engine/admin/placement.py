@@ -67,18 +67,18 @@ def place(
     return placed
 
 
-def _rebalance_onto(voter: int, placed: list[Placement], copies: Counter[int]) -> None:
+def _rebalance_onto(voter: int, placed: list[Placement], counts: Counter[int]) -> None:
     """Moves primaries from the most loaded members to a new voter, until it is within one replica of them."""
     while movable := [
         (candidate, member)
         for candidate in placed
         if voter not in candidate.primaries + candidate.secondaries
         for member in candidate.primaries
-        if copies[member] > copies[voter] + 1
+        if counts[member] > counts[voter] + 1
     ]:
-        placement, most_loaded = max(movable, key=lambda pair: copies[pair[1]])
+        placement, most_loaded = max(movable, key=lambda pair: counts[pair[1]])
         placement.primaries = sorted({*placement.primaries, voter} - {most_loaded})
-        copies.update({voter: 1, most_loaded: -1})
+        counts.update({voter: 1, most_loaded: -1})
 
 
 def _choose_leaders(placed: list[Placement]) -> None:

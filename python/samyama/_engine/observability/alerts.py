@@ -202,7 +202,7 @@ ALERTS = (
         "only when it has ended.",
         (_STATUS, "`dmesg` and `iostat -x 1` on the machine; the state of a network volume."),
         (
-            "If the other nodes are healthy, kill this one: they elect new leaders at once, and nothing "
+            "If the other nodes are healthy, kill this one: they elect new leaders immediately, and nothing "
             "acknowledged is lost.",
             "Repair the disk and start the node again, or replace the node.",
         ),

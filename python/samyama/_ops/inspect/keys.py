@@ -111,7 +111,7 @@ class Forwarding:
 class KeyTable:
     """The retained keys of applied transactions."""
 
-    #: Forward keys, by the node that forwarded.
+    #: Forwarding keys, by the node that forwarded.
     forwarding: dict[int, Forwarding] = field(default_factory=dict)
     #: Idempotency keys by their text, the oldest first.
     clients: dict[str, ClientKeyEntry] = field(default_factory=dict)

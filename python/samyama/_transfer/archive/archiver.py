@@ -2,7 +2,7 @@
 
 Each round polls the members' history ranges, stores the new transactions, and then writes ``STATUS``.
 Snapshots and the lists of members and databases are fetched in the background, so they never delay a round. The
-archiver has no state but the archive: it can be killed at any time, and two can run at once.
+archiver has no state but the archive: it can be killed at any time, and two can run concurrently.
 """
 
 from __future__ import annotations

@@ -93,9 +93,9 @@ def _changing(run: Run) -> Iterator[tuple[User, Database]]:
     _role(run, user)
     usable = [db for db in model.writable() if model.may_write(user, db)]
     database, before = run.pick(usable * 5 + model.writable()), replace(user)
-    is_cut = run.random.random() < 0.3 and run.cluster.has_links and not run.has_fault
-    with held_open(run, user, database, expects_fault=is_cut):
-        if is_cut:
+    is_partitioned = run.random.random() < 0.3 and run.cluster.has_links and not run.has_fault
+    with held_open(run, user, database, expects_fault=is_partitioned):
+        if is_partitioned:
             with suppress(Skip):
                 partition(run)
         yield user, database
@@ -321,7 +321,7 @@ def run_a_command_as_a_user(run: Run) -> None:
     _set(run, _role(run, user), Privilege("create_role"), is_held=run.pick([False, True, True]))
     _set(run, _role(run, actor), Privilege("impersonate", user.name))
     action = run.statement(query, {"role": role}, db="system", imp_user=user.name)
-    expect_rejection(run, actor, "give a command under impersonation", action)
+    expect_rejection(run, actor, "run a command under impersonation", action)
     action = run.statement(query, {"role": role}, db="system")
     if not run.model.may(user, "create_role"):
         expect_rejection(run, user, "create a role", action)

@@ -15,7 +15,7 @@ def step(name: str) -> Iterator[Callable[[object], None]]:
     responses: list[object] = []
     try:
         yield responses.append
-        line = json.dumps({"step": name, "answer": responses}, default=str)
+        line = json.dumps({"step": name, "result": responses}, default=str)
     except Exception as error:
         traceback.print_exc()
         line = json.dumps({"step": name, "error": f"{type(error).__name__}: {error}"})

@@ -77,7 +77,7 @@ async def main() -> None:
                 with step(f"{tool}: {query}") as report:
                     report(json.loads(await call(session, tool, query)))
         for query in NOT_READS:
-            with step(f"read-cypher refuses: {query}") as report:
+            with step(f"read-cypher rejects: {query}") as report:
                 report(await call(session, "read-cypher", query, rejected=True))
         with step("a constraint is violated") as report:
             text = await call(session, "write-cypher", "CREATE (:Person {name: $name})", True)
