@@ -173,7 +173,7 @@ public final class UseJdbc {
     static void step(String name, Callable<Object> action) throws IOException {
         String outcome;
         try {
-            outcome = "\"answer\": " + quoted(action.call());
+            outcome = "\"result\": " + quoted(action.call());
         } catch (Exception error) {
             error.printStackTrace();
             outcome = "\"error\": " + quoted(error);

@@ -116,7 +116,7 @@ const REFUSED = {
 };
 
 async function step(name, action) {
-  const outcome = await action().then((answer) => ({ answer }), (error) => ({ error: String(error) }));
+  const outcome = await action().then((result) => ({ result }), (error) => ({ error: String(error) }));
   appendFileSync("steps.jsonl", JSON.stringify({ step: name, ...outcome }) + "\n");
 }
 
