@@ -74,14 +74,14 @@ def _plain_type(arrow: Any, own: Any, column: str, *, keeps_dictionaries: bool) 
     for plain, tests in kinds.items():
         if any(test(own) for test in tests):
             return plain
-    kept = (
+    passthrough_tests = (
         types.is_null,
         types.is_boolean,
         types.is_timestamp,
         types.is_duration,
         types.is_interval,
     )
-    if any(test(own) for test in kept):
+    if any(test(own) for test in passthrough_tests):
         return own
     raise TypeError(
         f"column `{column}` has the type {own}, which Cypher lacks; cast it, for example to a float or a string"
@@ -125,7 +125,7 @@ def _with_index(frame: Any) -> Any:
 def _record_kind(
     value: Any, place: tuple[object, ...], kinds: dict[tuple[object, ...], str]
 ) -> None:
-    """pyarrow converts each object to the type of the first one at its place, so all must be of one kind."""
+    """pyarrow converts each object to the type of the first one at its path, so all must be of one kind."""
     if hasattr(value, "dtype") and value.dtype.kind != "O":
         # All elements of a NumPy array have the same type.
         value = (value[:1] if value.ndim else value).tolist()

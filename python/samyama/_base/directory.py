@@ -118,8 +118,8 @@ def check_not_foreign(directory: Path) -> None:
 def node_id_of(directory: Path) -> int | None:
     """Return the id of the node that the directory was made for, or None if the directory is new.
 
-    Also returns None if the file is damaged: the engine, which opens the directory next, reports
-    the damage.
+    Also returns None if the file is corrupt: the engine reports that when it opens the
+    directory.
 
     >>> node_id_of(Path("/nowhere")) is None
     True

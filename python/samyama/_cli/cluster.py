@@ -105,8 +105,8 @@ def members(addresses: tuple[str, ...], as_json: bool) -> None:
     table = _table(["id", "votes", "bolt", "peer", "http", "version"], right={"id"})
     for row in rows:
         votes = "yes" if row["voter"] else "no"
-        addresses_of = [str(row[key] or "?") for key in ("bolt", "peer", "http", "version")]
-        table.add_row(str(row["id"]), votes, *addresses_of)
+        cells = [str(row[key] or "?") for key in ("bolt", "peer", "http", "version")]
+        table.add_row(str(row["id"]), votes, *cells)
     _console().print(table)
 
 
@@ -215,8 +215,8 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
             lines = ["not compared, because it is stopped"]
         else:
             nodes = {member.id for member in database.members} - database.quarantined.keys()
-            asked = sorted(https[node] for node in nodes & https.keys())
-            verdict = verify(asked, current_login(), deadline - time.monotonic(), database.name)
+            endpoints = sorted(https[node] for node in nodes & https.keys())
+            verdict = verify(endpoints, current_login(), deadline - time.monotonic(), database.name)
             missing = sorted(nodes - verdict.fingerprints.keys())
             is_equal = verdict.equal and not missing and not database.quarantined
             results[database.name] = {"equal": is_equal, **msgspec.to_builtins(verdict)}

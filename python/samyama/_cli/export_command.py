@@ -53,8 +53,8 @@ def command(
         manifest = ParquetSink(target).write(source, progress)
     nodes, relationships = manifest.count("nodes"), manifest.count("relationships")
     if as_json:
-        about = {"transaction": manifest.transaction, "files": len(manifest.files)}
-        echo(json.dumps(about | {"nodes": nodes, "relationships": relationships}))
+        summary = {"transaction": manifest.transaction, "files": len(manifest.files)}
+        echo(json.dumps(summary | {"nodes": nodes, "relationships": relationships}))
         return
     echo(
         f"Exported transaction {manifest.transaction} into {target}. Nodes: {nodes:,},"

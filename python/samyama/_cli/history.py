@@ -85,13 +85,13 @@ def command(
         check_local()
         archive = Archive(archive_store(source), lambda _: None)
         transactions = archive.transactions(database.lower(), since, until)
-        wanted = (
+        matches = (
             row
             for row in transactions
             if row["nodesDeleted"] + row["relationshipsDeleted"] >= deleted
             and by in (None, row["executingUser"])
         )
-        rows = list(itertools.islice(wanted, limit))
+        rows = list(itertools.islice(matches, limit))
         for note in archive.notes:
             echo(f"Warning: {note}", err=True)
     if as_json:

@@ -150,12 +150,12 @@ def command(
         sink.load(seed, source.schema, progress)
     total_s = time.monotonic() - started
     if as_json:
-        about = {
+        summary = {
             key: getattr(seed, key)
             for key in ("nodes", "relationships", "size_bytes", "fingerprint")
         }
         times = {"build_s": build_s, "build_cpu_s": cpu_s, "total_s": total_s}
-        echo(json.dumps(about | {"rejected": rejects.count} | times))
+        echo(json.dumps(summary | {"rejected": rejects.count} | times))
         return
     echo(
         f"Imported into {sink} in {total_s:.1f} s. Nodes: {seed.nodes:,}, relationships: {seed.relationships:,}"
@@ -170,6 +170,6 @@ def _check_source(nodes: tuple[str, ...], export: Path | None) -> None:
     if export is None and not nodes:
         raise click.UsageError("specify --nodes, or --from with the directory of an export")
     for option in context.command.params if export else ():
-        is_given = context.get_parameter_source(option.name or "") == ParameterSource.COMMANDLINE
-        if is_given and option.expose_value and option.name not in _EXPORT_OPTIONS:
+        is_explicit = context.get_parameter_source(option.name or "") == ParameterSource.COMMANDLINE
+        if is_explicit and option.expose_value and option.name not in _EXPORT_OPTIONS:
             raise click.UsageError(f"{option.opts[0]} does not apply to --from")

@@ -231,8 +231,8 @@ def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bo
         echo(_describe_salvaged(database))
     if done.is_new_cluster:
         echo("The other members may have acknowledged entries that this one never had.")
-    alone = ", as a new cluster without other members" if done.is_new_cluster else ""
-    echo(f"{target}: start node {done.node} on it{alone}")
+    suffix = ", as a new cluster without other members" if done.is_new_cluster else ""
+    echo(f"{target}: start node {done.node} on it{suffix}")
 
 
 def _describe_salvaged(database: SalvagedDatabase) -> str:
@@ -242,8 +242,8 @@ def _describe_salvaged(database: SalvagedDatabase) -> str:
     else:
         parts = [f"saved up to log index {database.kept_index}"]
     if database.lost_entries:
-        least = "at least " * database.may_lose_more
-        parts.append(f"LOST: {least}{database.lost_entries} entries")
+        qualifier = "at least " * database.may_lose_more
+        parts.append(f"LOST: {qualifier}{database.lost_entries} entries")
     elif database.may_lose_more:
         parts.append("later entries MAY BE LOST")
     elif database.kept_index is None:

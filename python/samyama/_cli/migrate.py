@@ -137,7 +137,7 @@ def copy_command(
             outcome = migration.run(progress)
     total_s = sum(outcome.steps_s.values())
     if as_json:
-        about = {
+        summary = {
             "nodes": outcome.nodes,
             "relationships": outcome.relationships,
             "schema": [item.name for item in plan.schema],
@@ -146,7 +146,7 @@ def copy_command(
             "steps_s": outcome.steps_s,
             "total_s": total_s,
         }
-        echo(json.dumps(about | _comparison_json(outcome.digest, [])))
+        echo(json.dumps(summary | _comparison_json(outcome.digest, [])))
         return
     echo(
         f"Migrated into {sink} in {total_s:.1f} s. Indexes and constraints: {len(plan.schema)},"

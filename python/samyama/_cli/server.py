@@ -130,15 +130,15 @@ def command(
     os._exit(code)
 
 
-#: The files of the console. `make build` puts them there.
+#: The console's assets, written by `make build`.
 CONSOLE = Path(__file__).parents[1] / "_engine/console"
 #: How long a thread may hold a contended GIL.
 SWITCH_INTERVAL_S = 0.001
-#: Python's objects of this size go back to the operating system when they are freed. By default glibc would keep those
+#: Allocations of this size are returned to the operating system when they are freed. By default glibc would keep those
 #: of up to 32 MiB for each thread, and the node would count that memory as used.
 MMAP_THRESHOLD_BYTES = 256 << 10
 M_MMAP_THRESHOLD = -3
-#: Smaller objects go back only when glibc is told to trim its heaps.
+#: Smaller ones are returned only by `malloc_trim`.
 TRIM_INTERVAL_S = 0.5
 _LIBC = ctypes.CDLL(None)
 

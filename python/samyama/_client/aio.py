@@ -37,7 +37,7 @@ class AsyncDatabase:
     """:class:`Database` for ``asyncio``. Open it with ``async with`` or with :meth:`open`.
 
     Args:
-        path: The directory of the database, or None for a database in memory.
+        path: The data directory, or None for an in-memory database.
         settings: Overrides of the default settings, as in :func:`samyama.open`.
         log_level: The level of the engine's log on stderr.
 
@@ -313,7 +313,7 @@ class AsyncDatabase:
 
 
 class AsyncSession:
-    """Runs one statement or transaction at a time. Made by :meth:`AsyncDatabase.session`.
+    """Runs one statement or transaction at a time. Created by :meth:`AsyncDatabase.session`.
 
     Examples:
         >>> import asyncio

@@ -71,7 +71,7 @@ class Worker:
         try:
             await self._lock.acquire()
         except asyncio.CancelledError:
-            # The transaction must not be committed without the cancelled statement, even by a call that waits already.
+            # The transaction must not be committed without the cancelled statement, even by an already queued call.
             if self._session._is_in_transaction:
                 self._session._interrupt()
                 self._is_reset_due = True
@@ -274,7 +274,7 @@ class AsyncResult:
                 ``n().labels``, ``n().prop.x`` and ``r->.type``.
 
         Returns:
-            A frame of the shape (rows, columns).
+            A frame of shape (rows, columns).
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
@@ -297,7 +297,7 @@ class AsyncResult:
             column_types: The types of some columns.
 
         Returns:
-            A table of the shape (rows, columns).
+            A table of shape (rows, columns).
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.

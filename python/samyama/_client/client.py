@@ -58,7 +58,7 @@ def connect(
 
 
 class Client(BaseDatabase):
-    """A thread-safe client with a connection pool. Made by :func:`connect`.
+    """A thread-safe client with a connection pool. Created by :func:`connect`.
 
     If a connection is lost while a write may be committing, the call raises ``OutcomeUnknown``. At any other
     time it raises ``Unreachable``, which is retryable. Either way, the next statement reconnects.

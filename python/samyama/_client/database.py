@@ -65,7 +65,7 @@ class Database(BaseDatabase):
     """An embedded database. Its query methods are those of :class:`BaseDatabase`.
 
     Args:
-        path: The directory of the database, or None for a database in memory.
+        path: The data directory, or None for an in-memory database.
         settings: Overrides of the default settings, as in :func:`samyama.open`.
         log_level: The level of the engine's log on stderr.
 

@@ -40,7 +40,7 @@ class Pool:
         self._routes: dict[str | None, tuple[str, float]] = {}
         self._idle: defaultdict[str, list[Connection]] = defaultdict(list)
         self._open: WeakSet[Connection] = WeakSet()
-        #: Each server's last rejection of the login, and until when it is raised again without asking.
+        #: Each server's last rejection of the login, and when that cached error expires.
         self._rejections: dict[str, tuple[AuthError, float]] = {}
         self._closed = threading.Event()
         self._pid = os.getpid()

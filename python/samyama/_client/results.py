@@ -62,8 +62,8 @@ class EagerResult(NamedTuple):
 class Result:
     """The rows of one statement, fetched in batches as they are read. Iterate once, or take all rows at once.
 
-    The engine computes rows on demand, so each method that reads rows can also raise an error of
-    the statement.
+    The engine computes rows on demand, so each method that reads rows can also raise a query
+    error.
 
     Examples:
         >>> result = db.execute("UNWIND range(1, 4) AS x RETURN x")
@@ -184,7 +184,7 @@ class Result:
         return rows[0] if rows else None
 
     def value(self, key: int | str = 0, default: Any = None) -> list[Any]:
-        """Return one column of all remaining rows: that of ``key``, by default the first.
+        """Return one column of all remaining rows, by default the first.
 
         Args:
             key: A column name or zero-based index.
@@ -288,7 +288,7 @@ class Result:
                 ``n().labels``, ``n().prop.x`` and ``r->.type``.
 
         Returns:
-            A frame of the shape (rows, columns).
+            A frame of shape (rows, columns).
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
@@ -308,7 +308,7 @@ class Result:
             column_types: Explicit types, such as ``{"price": "FLOAT", "tags": "LIST<STRING>"}``. Others are inferred.
 
         Returns:
-            A table of the shape (rows, columns).
+            A table of shape (rows, columns).
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
@@ -433,7 +433,7 @@ class Result:
             raise
 
     def _move_rows(self, encoder: ArrowEncoder, n: int | None) -> bool:
-        """Give the fetched rows and up to ``n`` more to an encoder. Return False at the end."""
+        """Pass the fetched rows and up to ``n`` more to an encoder. Return False at the end."""
         self._require_unconsumed()
         # Rows are buffered after the first fetch, and after the session runs another statement.
         encoder.add(list(self._rows))

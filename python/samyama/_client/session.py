@@ -45,7 +45,7 @@ class Query:
 
 
 class Session:
-    """Runs one statement or transaction at a time. Made by :meth:`BaseDatabase.session`.
+    """Runs one statement or transaction at a time. Created by :meth:`BaseDatabase.session`.
 
     Examples:
         >>> session = db.session()
@@ -235,7 +235,7 @@ class Session:
 class Transaction:
     """An open transaction. ``with`` commits it at the end, or rolls it back if an exception is raised.
 
-    Made by :meth:`BaseDatabase.begin` and :meth:`Session.begin_transaction`.
+    Created by :meth:`BaseDatabase.begin` and :meth:`Session.begin_transaction`.
 
     Examples:
         >>> tx = db.begin()

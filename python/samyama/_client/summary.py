@@ -171,7 +171,7 @@ class Summary:
 
     @property
     def notifications(self) -> list[dict[str, Any]]:
-        """Warnings of the compiler, in the form that Bolt used before version 5.6."""
+        """Compiler warnings, in the form that Bolt used before version 5.6."""
         found: list[dict[str, Any]] | None = self.metadata.get("notifications")
         if found is not None:
             return found

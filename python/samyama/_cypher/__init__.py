@@ -15,7 +15,7 @@ for a query. The text passes through these modules in this order:
 Other modules serve several of these steps:
 
 - ``compile.py`` runs the steps; ``depth.py`` raises Python's recursion limit for deeply nested
-  texts.
+  queries.
 - ``errors.py`` lists every error that compilation can report, with its status codes.
 - ``passwords.py`` recognises the statements that errors and histories must not quote.
 - ``tree.py`` walks, compares and rewrites syntax trees.
@@ -28,8 +28,8 @@ errors. The semantic analysis reports everything else that can be known without 
 reports only what is not supported. The plan is the only thing that Rust sees, so the syntax tree can change without a
 change in Rust.
 
-A *stripped literal* is a literal that the plan cache replaced by a placeholder in its key, so that
-texts which differ only in such literals share one plan. The front end still gets the original text,
+A *stripped literal* is a literal that the plan cache replaced by a placeholder in its key, so queries
+that differ only in such literals share one plan. The front end still gets the original text,
 and the positions of these literals. The plan refers to each of them by its number.
 
 This package never evaluates an expression and never reads the graph. It also does not cache plans;

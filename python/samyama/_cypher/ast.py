@@ -31,7 +31,7 @@ class Expr(Node):
 
 @dataclass(slots=True)
 class StrippedLiterals:
-    """What the compilation of one statement found out about the literals that the plan cache stripped.
+    """Tracks how a statement uses the literals that the plan cache stripped.
 
     ``is_value_used`` means that the plan is invalid for other values. This happens if a literal is not an expression
     (the dimension in a type), appears in a column name that is compared, or was merged with an equal one, as in
@@ -553,7 +553,7 @@ class Next(Clause):
 
 @dataclass(slots=True)
 class Operand(Clause):
-    """A whole query in the place of clauses: a UNION in braces or beside NEXT, or a part of WHEN.
+    """A whole query used as a clause: a UNION in braces or beside NEXT, or a part of WHEN.
 
     It runs once on all incoming rows, or with ``per_row`` once for each. Its columns are the only variables in scope
     afterwards. The semantic analysis replaces it by ordinary clauses.
@@ -696,7 +696,7 @@ class DefineUser(Administration):
     mode: str
     name: Expr
     password: Expr | None = None
-    #: The password is a hash already.
+    #: The password is already hashed.
     is_encrypted: bool = False
     must_change_password: bool | None = None
     is_suspended: bool | None = None
@@ -793,11 +793,11 @@ class DefineDatabase(Administration):
     is_read_only: bool | None = None
     #: How long to wait for the database to become available, or None not to wait.
     wait_seconds: Expr | None = None
-    #: The id of the seed with which the new database begins.
+    #: The id of the new database's seed.
     seed: Expr | None = None
     #: The UUID that a database with a seed had before it was restored.
     uuid: Expr | None = None
-    #: The option ``txLogEnrichment``, which switches the change feed.
+    #: The option ``txLogEnrichment``, which controls the change feed.
     capture_mode: Expr | None = None
     default_isolation: Expr | None = None
     #: The database to copy, and the point in time at which to copy it.

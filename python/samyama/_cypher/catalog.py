@@ -57,5 +57,5 @@ _decoder = msgspec.msgpack.Decoder(Catalog)
 
 @lru_cache(maxsize=1)
 def decode(data: bytes) -> Catalog:
-    """Decodes the catalogue. The last one is kept, because it seldom changes between two statements."""
+    """Decodes the catalog. The last one is cached, because it seldom changes between two statements."""
     return _decoder.decode(data)

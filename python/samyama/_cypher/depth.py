@@ -1,4 +1,4 @@
-"""Raises Python's recursion limit for texts that nest deeply.
+"""Raises Python's recursion limit for deeply nested queries.
 
 The front end processes a query by recursion, with about fifteen calls for each parenthesis. Python's usual limit of a
 thousand calls would therefore reject a query with sixty nested parentheses.
@@ -7,7 +7,7 @@ The limit applies to all threads of the process, and Samyama may be embedded in 
 raised only for a query that has reached it, and only while that text is being processed.
 
 The higher limit is safe. Calls from Python to Python use no space on the thread's native stack, and the parser
-rejects texts that nest deeper than ``DEPTH_MAX``.
+rejects queries that nest deeper than ``DEPTH_MAX``.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ __all__ = ["with_deep_recursion"]
 
 T = TypeVar("T")
 
-#: Enough calls for every text that the parser accepts.
+#: Enough frames for any query that the parser accepts.
 CALLS_MAX = 30_000
 
 # Protects the two variables below.
@@ -60,6 +60,6 @@ def _raised_limit() -> Iterator[None]:
     finally:
         with _lock:
             _users -= 1
-            # A limit that the host program has set meanwhile stays.
+            # Preserve a limit that the host program set in the meantime.
             if not _users and sys.getrecursionlimit() == max(_usual, CALLS_MAX):
                 sys.setrecursionlimit(_usual)

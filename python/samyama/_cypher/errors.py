@@ -1,7 +1,7 @@
-"""The errors of compilation.
+"""Compilation errors.
 
 An error's text has Neo4j's layout: the message, the position, the line of the query, and a caret
-below the place.
+under the error.
 
 Every kind of error is one :class:`Problem` in the table below. Code that finds an error names its
 problem and writes only the message.
@@ -153,15 +153,15 @@ class CypherError(Exception):
     def message(self) -> str:
         """What the client is shown. It quotes nothing of a statement that may contain a password."""
         text, offset = self._text, self.offset
-        place = f"(line {self.line}, column {self.column} (offset: {offset}))"
+        location = f"(line {self.line}, column {self.column} (offset: {offset}))"
         if may_set_password(text):
             before, quote, rest = self.summary.partition("'")
-            # The longest start of the rest that is a piece of the statement, and is followed by a quote.
+            # The longest prefix of the rest that occurs in the statement and is followed by a quote.
             common = sum(takewhile(bool, map(eq, rest, text[offset:])))
             length = rest.rfind("'", 0, common + 1)
-            return f"{before}{quote}{'***' + rest[length:] if length > 0 else rest} {place}"
+            return f"{before}{quote}{'***' + rest[length:] if length > 0 else rest} {location}"
         source = text[offset - self.column + 1 :].partition("\n")[0]
-        return f'{self.summary} {place}\n"{source}"\n{" " * self.column}^'
+        return f'{self.summary} {location}\n"{source}"\n{" " * self.column}^'
 
     def __str__(self) -> str:
         return self.message
@@ -170,7 +170,7 @@ class CypherError(Exception):
 #: Two words are similar if this share of their characters is common to both: twice the number of
 #: common characters, divided by the number of characters of both words.
 _SIMILARITY = 0.7
-#: The least and the greatest ratio of the lengths of two similar words. Two words have at most all
+#: The minimum and maximum length ratio of two similar words. Two words have at most all
 #: characters of the shorter one in common, so words whose lengths differ more cannot be similar.
 _LENGTHS = _SIMILARITY / (2 - _SIMILARITY), (2 - _SIMILARITY) / _SIMILARITY
 #: The time of a comparison grows at least with the square of the length, and nobody types longer names.
@@ -185,9 +185,11 @@ def did_you_mean(name: str, known: Iterable[str]) -> str:
     if len(name) > _NAME_CHARACTERS_MAX:
         return ""
     # Comparing lengths first is cheap and excludes most words.
-    least, most = len(name) * _LENGTHS[0], len(name) * _LENGTHS[1]
+    min_length, max_length = len(name) * _LENGTHS[0], len(name) * _LENGTHS[1]
     by_lower = {
-        candidate.lower(): candidate for candidate in known if least <= len(candidate) <= most
+        candidate.lower(): candidate
+        for candidate in known
+        if min_length <= len(candidate) <= max_length
     }
     if not by_lower:
         return ""

@@ -36,8 +36,8 @@ def _slot(number: int) -> str:
 
 def render(operator: Any, depth: int = 0) -> str:
     """Returns the tree as text: one line for each operator, its inputs below it and indented by two spaces."""
-    about = details(operator)
-    lines = ["  " * depth + type(operator).__name__ + (f" {about}" if about else "")]
+    description = details(operator)
+    lines = ["  " * depth + type(operator).__name__ + (f" {description}" if description else "")]
     for name in ("input", "right", "body"):
         child = getattr(operator, name, None)
         if isinstance(child, p.Operator_) and not isinstance(child, p.Argument):

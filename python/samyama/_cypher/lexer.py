@@ -90,7 +90,7 @@ _INTEGER_MAX = 2**63
 
 
 class Tokens:
-    """The tokens of one text, as parallel lists.
+    """The tokens of a query, as parallel lists.
 
     ``uppers`` holds names in upper case and operators as they are, for comparison with keywords and operators; for
     other tokens it holds an empty string.

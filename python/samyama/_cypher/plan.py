@@ -503,7 +503,7 @@ class Repeat(Operator_, tag="Repeat", frozen=True):
     compared.
 
     Afterwards each slot of ``groups`` holds a list of values. These are the values that the slot at
-    the same place in ``inner`` had, one for each repetition.
+    the same index in ``inner`` had, one for each repetition.
     """
 
     input: Operator
@@ -672,7 +672,7 @@ class Sort(Operator_, tag="Sort", frozen=True):
     limit: Expression | None = None
     #: The input is in the order of the first key already, so it need not be read to its end.
     presorted: bool = False
-    #: Slots that nothing reads afterwards. The rows are kept without them.
+    #: Slots that are never read again, and are dropped from buffered rows.
     dead: list[int] = []
 
 
@@ -767,7 +767,7 @@ class Eager(Operator_, tag="Eager", frozen=True):
     """Reads all input rows before it returns the first one."""
 
     input: Operator
-    #: Slots that nothing reads afterwards. The rows are kept without them.
+    #: Slots that are never read again, and are dropped from buffered rows.
     dead: list[int] = []
 
 
@@ -883,7 +883,7 @@ class Delete(Operator_, tag="Delete", frozen=True):
     input: Operator
     targets: list[Expression]
     detach: bool
-    #: Slots that nothing reads afterwards. The rows are kept without them.
+    #: Slots that are never read again, and are dropped from buffered rows.
     dead: list[int] = []
 
 
@@ -982,7 +982,7 @@ class CreateIndex(Operator_, tag="CreateIndex", frozen=True):
     if_not_exists: bool
     #: Further labels or types of a full-text index.
     others: list[str] = []
-    #: The settings that ``admin.indexOptions`` has made of the OPTIONS.
+    #: The settings that ``admin.indexOptions`` derived from OPTIONS.
     options: Expression | None = None
     #: Gives the name when the statement runs, if ``name`` is a parameter.
     name_from: Expression | None = None
@@ -1231,8 +1231,8 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     notifications: list[Notification] = []
     #: The plan cache may keep the plan for the next statement with the same text.
     cacheable: bool = True
-    #: The plan is valid for other values of the stripped literals. False where the planner took two of them for one
-    #: expression because their values are equal.
+    #: The plan is valid for other values of the stripped literals. False where the planner merged two of them into
+    #: one expression because their values are equal.
     fits_other_literals: bool = True
     #: The privileges that a user needs to run the plan, as pairs of an action and the name of the procedure, function
     #: or user that it is about (or an empty string). Privileges to read and change nodes and relationships are not
@@ -1242,7 +1242,7 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     administration: Administration | None = None
     #: The statement has a pattern or LOAD CSV, and so cannot run on ``system``.
     uses_graph: bool = False
-    #: The statement shows what ``system`` has, whatever its own database is.
+    #: The statement reads ``system``, regardless of its own database.
     reads_system: bool = False
     #: The statement reads only the state of the node that runs it, so it need not wait for replication.
     is_node_local: bool = False

@@ -119,9 +119,9 @@ class Privilege:
 def _read(line: str) -> Privilege:
     # The bars of the pattern have no spaces around them.
     cells = [cell.strip() for cell in line.split(" | ", 4)]
-    on, action, words, takes, pattern = [*cells, "", ""][:5]
+    on, action, words, argument_kind, pattern = [*cells, "", ""][:5]
     compiled = re.compile(rf"(?:{pattern or words})(?!\S)")
-    return Privilege(on, action, words, frozenset(takes.split()), compiled)
+    return Privilege(on, action, words, frozenset(argument_kind.split()), compiled)
 
 
 PRIVILEGES = tuple(_read(line) for line in _TABLE.strip().replace("| |", "|  |").splitlines())

@@ -45,5 +45,9 @@ def advice_for(name: str) -> str:
     >>> advice_for("apoc.coll.reverse")
     '. Instead, use reverse(list)'
     """
-    found = (instead for pattern, instead in _INSTEAD.items() if fnmatchcase(name.lower(), pattern))
-    return next((f". Instead, use {instead}" for instead in found), "")
+    found = (
+        replacement
+        for pattern, replacement in _INSTEAD.items()
+        if fnmatchcase(name.lower(), pattern)
+    )
+    return next((f". Instead, use {replacement}" for replacement in found), "")

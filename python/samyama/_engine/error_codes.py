@@ -33,7 +33,7 @@ class ErrorCode(NamedTuple):
 
     @property
     def is_retried(self) -> bool:
-        """True if drivers run the transaction again by themselves."""
+        """True if drivers retry the transaction automatically."""
         return self.code.startswith("TransientError.")
 
 

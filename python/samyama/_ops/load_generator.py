@@ -56,7 +56,7 @@ class Load(msgspec.Struct, frozen=True, kw_only=True):
 
     addresses: list[str]
     statement: str
-    #: Connections take the addresses in turn, and so they do with these. Empty: all use the home database.
+    #: Assigned to connections round-robin, like the addresses. Empty: all use the home database.
     databases: list[str] = []
     user: str | None = None
     password: str | None = None
@@ -75,7 +75,7 @@ class Load(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Latency(msgspec.Struct, frozen=True):
-    """Latencies in microseconds, each measured from the moment at which a request is written to the socket."""
+    """Latencies in microseconds, each measured from when a request is written to the socket."""
 
     mean_us: float
     p50_us: int

@@ -103,8 +103,8 @@ class GraphSource(RowSource):
         count = BATCH_ROWS_FIRST
         while rows := fetch(count):
             sample = rows[::SAMPLE_STEP_ROWS]
-            fitting = BATCH_CHARACTERS * len(sample) // len(repr(sample))
-            count = max(1, min(fitting, 2 * len(rows), self.batch_rows_max))
+            rows_per_batch = BATCH_CHARACTERS * len(sample) // len(repr(sample))
+            count = max(1, min(rows_per_batch, 2 * len(rows), self.batch_rows_max))
             yield rows
 
     def _checked(self, batches: Iterable[T]) -> Iterator[T]:

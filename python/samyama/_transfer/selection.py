@@ -100,11 +100,13 @@ class Selection:
                 else:
                     yield from refine(split(ids, _PARTS_MAX), bytes_max)
 
-        whole = split(ALL_IDS, 1)
-        total_bytes = sum(ids.size_bytes for ids in whole)
+        full_range = split(ALL_IDS, 1)
+        total_bytes = sum(ids.size_bytes for ids in full_range)
         # With eight pieces each, the partitions differ by about an eighth.
         piece_bytes = total_bytes if partitions == 1 else total_bytes // (8 * partitions)
-        return _assign(refine(whole, min(piece_bytes, RANGE_BYTES_MAX)), total_bytes, partitions)
+        return _assign(
+            refine(full_range, min(piece_bytes, RANGE_BYTES_MAX)), total_bytes, partitions
+        )
 
 
 def _assign(pieces: Iterator[IdRange], total_bytes: int, count: int) -> list[list[IdRange]]:

@@ -71,10 +71,11 @@ def privileges_cover_graph(show: _Show, name: str) -> bool:
     if any(row["access"] != "GRANTED" for row in rows):
         return False
     for segment in ("NODE(*)", "RELATIONSHIP(*)"):
-        own = [row for row in rows if row["segment"] == segment]
-        traverses = any(row["action"] != "read" for row in own)
+        matching = [row for row in rows if row["segment"] == segment]
+        traverses = any(row["action"] != "read" for row in matching)
         reads = any(
-            row["resource"] == "all_properties" or row["action"] == "graph_actions" for row in own
+            row["resource"] == "all_properties" or row["action"] == "graph_actions"
+            for row in matching
         )
         if not (traverses and reads):
             return False

@@ -54,10 +54,10 @@ class KafkaSink:
         """A new topic has one partition, because Kafka keeps the order only within one."""
         client = admin.AdminClient(self._options)
         existing = client.list_topics(timeout=TIMEOUT_S).topics
-        wanted = {self._topic: {}, self._positions: {"cleanup.policy": "compact"}}
+        configs = {self._topic: {}, self._positions: {"cleanup.policy": "compact"}}
         missing = [
             admin.NewTopic(name, 1, config=config)
-            for name, config in wanted.items()
+            for name, config in configs.items()
             if name not in existing
         ]
         for created in client.create_topics(missing).values() if missing else ():

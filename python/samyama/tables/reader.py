@@ -283,6 +283,6 @@ def _of_query(transaction: Transaction, query: str, parameters: Mapping[str, Any
     found = Table.infer(transaction, selection).columns
     columns: list[Column] = []
     for key in keys:
-        own = [column for column in found if column.key == key]
-        columns += own or [Column(key, pa.string(), "null")]
+        matching = [column for column in found if column.key == key]
+        columns += matching or [Column(key, pa.string(), "null")]
     return Table(selection, columns)

@@ -1,6 +1,6 @@
 """Kills a cluster's processes if their parent dies without cleaning up, for example after ``kill -9``.
 
-The guard is a small process of its own. It receives the process ids of the nodes through a pipe.
+The guard is a small separate process. It receives the process ids of the nodes through a pipe.
 When the other end of the pipe closes, it kills the processes that are still on its list. A parent
 that ends its nodes itself removes them from the list first.
 """

@@ -67,7 +67,7 @@ def wait_until(
 
 
 class Node:
-    """Starts, stops, kills, pauses and queries one node. Made by :class:`samyama.testing.Cluster`.
+    """Starts, stops, kills, pauses and queries one node. Created by :class:`samyama.testing.Cluster`.
 
     Examples:
         >>> node = cluster.followers()[0]

@@ -4,7 +4,7 @@ Pytest does not load them automatically. Name this module in ``conftest.py``::
 
     pytest_plugins = ["samyama.testing.pytest_plugin"]
 
-- ``samyama_database`` is an empty database in memory, new for each test.
+- ``samyama_database`` is an empty in-memory database, new for each test.
 - ``samyama_cluster`` is a :class:`~samyama.testing.Cluster`. It is started only once; before each
   test all faults are undone, stopped nodes are started, and all data, indexes and constraints are
   deleted.
@@ -45,7 +45,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.fixture
 def samyama_database() -> Iterator[Database]:
-    """Yield an empty database in memory."""
+    """Yield an empty in-memory database."""
     import samyama
 
     with samyama.open() as database:

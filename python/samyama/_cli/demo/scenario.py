@@ -233,7 +233,7 @@ def killed_leader(demo: Demo) -> None:
 
 
 def compare(demo: Demo) -> tuple[int, int]:
-    """Count acknowledged writes that are missing and writes that were done twice; check that there are none."""
+    """Count acknowledged writes that are missing and writes applied twice; check that there are none."""
     found = [record["id"] for record in demo.run("MATCH (t:Tick) RETURN t.id AS id")]
     missing, duplicated = len(demo.acknowledged - set(found)), len(found) - len(set(found))
     check(missing == 0, f"{missing} acknowledged writes were lost")

@@ -15,7 +15,7 @@ __all__ = ["Writers"]
 
 
 class Writers:
-    """Runs ``count`` threads that write one after the other, through a routed driver that retries by itself.
+    """Runs ``count`` threads that each write sequentially, through a routing driver with automatic retries.
 
     Each write creates one node, under an idempotency key. If a connection breaks during a commit,
     the outcome is unknown: the driver raises ``IncompleteCommit`` and does not retry. The thread

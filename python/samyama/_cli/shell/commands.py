@@ -242,13 +242,13 @@ def _graph(shell: Shell, _: str) -> None:
         raise CommandError("a transaction is open; :commit or :rollback ends it")
     if not shell.last_read:
         raise CommandError("run a query first; :graph shows the last read-only one")
-    place = urlencode({"query": shell.last_read, "database": shell.database_name()})
+    fragment = urlencode({"query": shell.last_read, "database": shell.database_name()})
     [http], server = (
         _local_read(shell.connection, _CONSOLE, SYSTEM_DATABASE),
         shell.connection._address,
     )
     scheme = "http" if server.verify is None else "https"
-    address = f"{scheme}://{server.reachable(http)}/console/#{place}"
+    address = f"{scheme}://{server.reachable(http)}/console/#{fragment}"
     shell.print_line(address)
     has_desktop = sys.platform != "linux" or {"DISPLAY", "WAYLAND_DISPLAY"} & os.environ.keys()
     if shell.console.is_terminal and has_desktop:

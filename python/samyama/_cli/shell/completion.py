@@ -1,7 +1,7 @@
 """Completes the word at the cursor: commands, keywords, labels, types, keys, procedures, functions, variables.
 
 The names come from the database. They are fetched when they are first needed, and again after a
-write. The text before the word tells which kind of name is meant; if it does not, all possible
+write. The text before the word determines the kind of name; if it does not, all possible
 kinds are offered.
 """
 

@@ -145,8 +145,8 @@ def describe(summary: Summary, rows: int | None, elapsed_ms: float) -> str:
     elif rows or not parts:
         parts.append(plural(rows, "row"))
     parts.append(f"{elapsed_ms:.0f} ms" if elapsed_ms >= 10 else f"{elapsed_ms:.1f} ms")
-    place = ""
+    location = ""
     if summary.index is not None:
         term = f", term {summary.term}" if summary.term is not None else ""
-        place = f" (log index {summary.index}{term})"
-    return ", ".join(parts) + place
+        location = f" (log index {summary.index}{term})"
+    return ", ".join(parts) + location

@@ -217,7 +217,7 @@ class Shell:
 
     def begin(self) -> None:
         """Open a transaction."""
-        self.database_name()  # It cannot be asked for while a transaction is open.
+        self.database_name()  # It cannot be queried while a transaction is open.
         self.transaction = self.session().begin_transaction(self._metadata())
 
     def commit(self) -> str:
@@ -254,7 +254,7 @@ class Shell:
         self.as_of = None
 
     def database_name(self) -> str:
-        """Return the name of the current database. Only the server knows that of the home database."""
+        """Return the name of the current database. Only the server can resolve the home database."""
         if self.database is None:
             query = Query("RETURN 1", metadata={"samyama.read": "stale"})
             self.database = self.session().run(query).consume().database
@@ -273,7 +273,7 @@ class Shell:
     # ---------------------------------------------------------------------------------------------- completion
 
     def names(self) -> Names:
-        """Return the names in the database for completion. They are read again after a write of this shell."""
+        """Return the names in the database for completion. They are reloaded after this shell writes."""
         if self._names is None and self.transaction is None:
             session = self.session()
             self._names = Names.fetch(lambda text: [str(v) for v in session.run(text).value()])

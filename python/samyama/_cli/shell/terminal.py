@@ -118,7 +118,7 @@ class _Lines:
         return [self._readline.get_history_item(at + 1) for at in range(count)]
 
     def clear(self) -> None:
-        """Delete the history, also in its file."""
+        """Clear the history and its file."""
         if self._readline is not None:
             self._readline.clear_history()
             with suppress(OSError):
@@ -153,7 +153,7 @@ class _Lines:
 
 
 def _fit(word: str, found: list[str]) -> list[str]:
-    """Adapt candidates to what readline takes for the word, for example ``p:Per`` when a label is completed.
+    """Adapt candidates to readline's word boundaries, for example ``p:Per`` when a label is completed.
 
     >>> _fit("p:Per", ["Person"])
     ['p:Person']

@@ -1,4 +1,4 @@
-"""Writes values as Cypher text, either for people to read or as expressions that evaluate to the same value."""
+"""Writes values as Cypher text, either for display or as expressions that evaluate to the same value."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def quote_text(text: str) -> str:
 
 
 def display(value: Any) -> str:
-    """Return a value for people to read: strings in quotes, entities as patterns, times in ISO 8601.
+    """Format a value for display: strings in quotes, entities as patterns, times in ISO 8601.
 
     >>> display([1, "a", None, {"k": 1.5}])
     "[1, 'a', NULL, {k: 1.5}]"
@@ -134,10 +134,10 @@ def _properties(entity: Mapping[str, Any], before: str) -> str:
 
 def _path(path: Path) -> str:
     text = display(path.nodes[0])
-    for place, relationship in enumerate(path.relationships):
-        backward = relationship.start_node != path.nodes[place]
+    for index, relationship in enumerate(path.relationships):
+        backward = relationship.start_node != path.nodes[index]
         text += f"{'<-' if backward else '-'}{display(relationship)}{'-' if backward else '->'}"
-        text += display(path.nodes[place + 1])
+        text += display(path.nodes[index + 1])
     return text
 
 
@@ -188,15 +188,15 @@ def _duration(value: Duration) -> str:
     )
     time = "".join(f"{n}{unit}" for n, unit in ((hours, "H"), (minutes, "M")) if n)
     if rest:
-        whole, part = divmod(abs(rest), 1_000_000_000)
-        time += f"{'-' if rest < 0 else ''}{whole}{_fraction(part)}S"
+        seconds, part = divmod(abs(rest), 1_000_000_000)
+        time += f"{'-' if rest < 0 else ''}{seconds}{_fraction(part)}S"
     return f"P{date}{'T' + time if time else ''}" if date or time else "PT0S"
 
 
 def _split(number: int, by: int) -> tuple[int, int]:
     """Divide, rounding towards zero, so that quotient and remainder both have the number's sign."""
-    whole, rest = divmod(abs(number), by)
-    return (-whole, -rest) if number < 0 else (whole, rest)
+    quotient, rest = divmod(abs(number), by)
+    return (-quotient, -rest) if number < 0 else (quotient, rest)
 
 
 def _civil(days: int) -> str:
@@ -223,8 +223,8 @@ def _clock(seconds: int, nanoseconds: int) -> str:
 def _offset(seconds: int) -> str:
     if seconds == 0:
         return "Z"
-    whole, rest = divmod(abs(seconds), 3600)
-    text = f"{'-' if seconds < 0 else '+'}{whole:02d}:{rest // 60:02d}"
+    hours, rest = divmod(abs(seconds), 3600)
+    text = f"{'-' if seconds < 0 else '+'}{hours:02d}:{rest // 60:02d}"
     return text + (f":{rest % 60:02d}" if rest % 60 else "")
 
 

@@ -17,7 +17,7 @@ from samyama.types import Node
 __all__ = ["Plan", "graph_bundle"]
 
 DRAW = Path(__file__).parents[2] / "_engine/console/draw.js"
-#: The module of a widget. The drawing code is a module of its own, so it is loaded from its text.
+#: The widget's ES module. The rendering code is a separate module, loaded from its source.
 WIDGET = """
 const source = %s
 const address = URL.createObjectURL(new Blob([source], { type: 'text/javascript' }))
@@ -48,12 +48,12 @@ def graph_bundle(rows: Iterable[Iterable[Any]]) -> dict[str, Any]:
         elif entity.start_node is not None and entity.end_node is not None:
             ends = {"start": entity.start_node.element_id, "end": entity.end_node.element_id}
             relationships[entity.element_id] = {**drawn, "type": entity.type, **ends}
-    drawn_ones = [
+    visible_edges = [
         edge for edge in relationships.values() if {edge["start"], edge["end"]} <= nodes.keys()
     ]
     if not nodes:
         return {}
-    return _bundle({"graph": {"nodes": list(nodes.values()), "relationships": drawn_ones}})
+    return _bundle({"graph": {"nodes": list(nodes.values()), "relationships": visible_edges}})
 
 
 def _bundle(drawn: dict[str, Any]) -> dict[str, Any]:
@@ -62,14 +62,14 @@ def _bundle(drawn: dict[str, Any]) -> dict[str, Any]:
         return {}
     bundle = widget(drawn=drawn)._repr_mimebundle_()
     data: dict[str, Any] = dict(bundle[0] if isinstance(bundle, tuple) else bundle)
-    # The text is that of the result, and not of the widget.
+    # Keep the result's text representation instead of the widget's.
     data.pop("text/plain", None)
     return data
 
 
 @cache
 def _widget() -> Any | None:
-    """Return the class of the widget, or None if something that it needs is missing."""
+    """Return the widget class, or None if a dependency is missing."""
     try:
         import anywidget
         import traitlets

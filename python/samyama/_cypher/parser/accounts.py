@@ -1,4 +1,4 @@
-"""Parses commands about users and roles, and SHOW of users, roles and privileges."""
+"""Parses user and role commands, and SHOW of users, roles and privileges."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ KINDS = ("USER", "ROLE")
 
 
 class Accounts(Privileges):
-    """The part of the parser for commands about users and roles."""
+    """Parses user and role commands."""
 
     def account_command(self) -> ast.Command | None:
         """Parses a command that changes users, roles or privileges. Returns None if there is none here."""
@@ -24,15 +24,15 @@ class Accounts(Privileges):
             return self._own_password()
         if word not in ("CREATE", "ALTER", "DROP", "RENAME"):
             return None
-        place = 3 if self.is_words("CREATE", "OR", "REPLACE") else 1
+        lookahead = 3 if self.is_words("CREATE", "OR", "REPLACE") else 1
         if self.is_words("CREATE", "IMMUTABLE", "ROLE"):
             self.fail("IMMUTABLE roles are not supported", e.NOT_SUPPORTED)
         # `CREATE user = (a)-->(b)` names a path.
-        is_named = self.is_name(place + 1) or self.kinds[self.at + place + 1] == PARAMETER
-        if self.uppers[self.at + place] not in KINDS or not is_named:
+        is_named = self.is_name(lookahead + 1) or self.kinds[self.at + lookahead + 1] == PARAMETER
+        if self.uppers[self.at + lookahead] not in KINDS or not is_named:
             return None
-        start, kind = self.start(), self.uppers[self.at + place].lower()
-        self.at += place + 1
+        start, kind = self.start(), self.uppers[self.at + lookahead].lower()
+        self.at += lookahead + 1
         name = self.account_name(f"the name of a {kind}")
         if word == "DROP":
             return ast.DropAccount(start, self.end(), kind, name, self.accept_words("IF", "EXISTS"))
@@ -43,7 +43,7 @@ class Accounts(Privileges):
             return ast.RenameAccount(start, self.end(), kind, name, to, if_exists)
         if word == "ALTER" and kind == "role":
             self.fail("ALTER ROLE is not supported; use RENAME ROLE, GRANT and REVOKE", at=start)
-        return self._define(start, kind, name, word, is_replaced=place == 3)
+        return self._define(start, kind, name, word, is_replaced=lookahead == 3)
 
     def _define(
         self, start: int, kind: str, name: ast.Expr, word: str, *, is_replaced: bool
@@ -154,20 +154,20 @@ class Accounts(Privileges):
 
     def show_accounts(self) -> ast.Show | None:
         """Parses SHOW up to YIELD or WHERE. Returns None if it is about neither users, roles nor privileges."""
-        start, place = self.start(), 1
+        start, lookahead = self.start(), 1
         kinds = [
             word for word in ("ALL", "POPULATED", "SUPPORTED", "CURRENT") if self.is_word(word, 1)
         ]
-        place += len(kinds)
-        target = self.uppers[self.at + place].removesuffix("S")
-        if target not in (*KINDS, "PRIVILEGE") or self.is_word("DEFINED", place + 1):
+        lookahead += len(kinds)
+        target = self.uppers[self.at + lookahead].removesuffix("S")
+        if target not in (*KINDS, "PRIVILEGE") or self.is_word("DEFINED", lookahead + 1):
             return None
         if kinds == ["SUPPORTED"]:
             self.fail("SHOW SUPPORTED PRIVILEGES is not supported", e.NOT_SUPPORTED)
         allowed = {"USER": ["CURRENT"], "ROLE": ["ALL", "POPULATED"], "PRIVILEGE": ["ALL"]}[target]
         if any(kind not in allowed for kind in kinds):
             self.fail(f"SHOW {kinds[0]} {target}S does not exist", at=start)
-        self.at += place + 1
+        self.at += lookahead + 1
         names: list[ast.Expr] = []
         if not kinds and target in KINDS:
             names, target = self._owners(target)

@@ -61,7 +61,7 @@ INTEGER_MAX = 2**63 - 1
 RUN_MAX = 100
 #: The function for each form of ``trim(BOTH 'x' FROM text)``.
 TRIMS = {"BOTH": "btrim", "LEADING": "ltrim", "TRAILING": "rtrim"}
-#: The functions that GQL calls by other names.
+#: GQL aliases of functions.
 GQL_NAMES = {
     "ceiling": "ceil",
     "collect_list": "collect",
@@ -130,7 +130,7 @@ def _all_reduce(reduce: ast.Reduce, predicate: ast.Expr, state: str) -> ast.Expr
     return item(ast.Reduce(at, at, state, first, reduce.variable, reduce.list, body), 1)
 
 
-#: The words that functions on vectors take, by the function and the place of the argument.
+#: The keywords that vector functions accept, by function and argument position.
 _METRICS = {
     ("vector_distance", 2): (
         "EUCLIDEAN",
@@ -145,10 +145,10 @@ _METRICS = {
 
 
 class Atoms(Patterns, Types):
-    """The part of the parser for expressions without their operators."""
+    """Parses expressions without their operators."""
 
     def test_of(self, subject: ast.Expr) -> ast.Expr:
-        """Parses the operators after an operand that the caller gives. ``Expressions`` implements it."""
+        """Parses the operators after an already parsed operand. ``Expressions`` implements it."""
         raise AssertionError(f"the expression parser implements predicates on {subject}")
 
     def atom(self) -> ast.Expr:
@@ -225,7 +225,7 @@ class Atoms(Patterns, Types):
         return ast.Index(start, self.end(), found, ast.Literal(start, start, 0))
 
     def _name_atom(self) -> ast.Expr:
-        start, place = self.start(), self.at
+        start, checkpoint = self.start(), self.at
         parts = [self.expect_name("an expression")]
         # A dotted name is a function only if a parenthesis follows, as in duration.between(...).
         while self.is_op(".") and self.is_name(1):
@@ -234,7 +234,7 @@ class Atoms(Patterns, Types):
         if self.is_op("("):
             name = ".".join(parts)
             return self._call(GQL_NAMES.get(name.lower(), name), start)
-        self.at = place + 1
+        self.at = checkpoint + 1
         return ast.Variable(start, self.end(), parts[0])
 
     def _trim(self, start: int) -> ast.Expr:
@@ -330,13 +330,13 @@ class Atoms(Patterns, Types):
 
         Returns None if it is a list instead, whose first element is a test such as ``x IN list``.
         """
-        start, place = self.start(), self.at
+        start, checkpoint = self.start(), self.at
         self.at += 1
         variable = self.expect_name()
         self.at += 1
         source = self.expression()
         if not (self.is_word("WHERE") or self.is_op("|") or self.is_op("]")):
-            self.at = place
+            self.at = checkpoint
             return None
         where = self._comprehension_where(variable, is_pattern=False)
         projection = self.expression() if self.accept_op("|") else None
@@ -354,13 +354,13 @@ class Atoms(Patterns, Types):
         """
         if not self.accept_word("WHERE"):
             return None
-        place, depth = self.at, self.depth
+        checkpoint, depth = self.at, self.depth
         while True:
-            self.at, self.depth, self.joining_bars = place, depth, []
+            self.at, self.depth, self.joining_bars = checkpoint, depth, []
             try:
                 where = self.expression()
                 ends = self.is_op("|") or (self.is_op("]") and not is_pattern)
-                if ends and not self._is_used_after_bar(variable, place):
+                if ends and not self._is_used_after_bar(variable, checkpoint):
                     return where
             except CypherError:
                 if not self.joining_bars:

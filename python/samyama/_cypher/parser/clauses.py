@@ -25,7 +25,7 @@ def _pair(target: ast.Index, value: ast.Expr) -> ast.Expr:
 
 
 class Clauses(Matching):
-    """The part of the parser for clauses."""
+    """Parses clauses."""
 
     def clause(self) -> ast.Clause | None:
         """Parses the next clause. Returns None if the next word does not begin one."""
@@ -261,10 +261,10 @@ class Clauses(Matching):
                     )
                 )
             elif isinstance(target, ast.Index):
-                nothing = ast.Literal(start, start, None)
+                null = ast.Literal(start, start, None)
                 items.append(
                     ast.SetProperties(
-                        start, self.end(), target.container, _pair(target, nothing), False
+                        start, self.end(), target.container, _pair(target, null), False
                     )
                 )
             elif isinstance(target, ast.Property):
@@ -384,7 +384,7 @@ class Clauses(Matching):
         start = self.start()
         self.expect_word("IN")
         if not self.is_word("TRANSACTIONS"):
-            # The number is an upper limit, and the batches run one after the other.
+            # The number is an upper limit, and the batches run sequentially.
             limit = None if self.is_word("CONCURRENT") else self.atom()
             if isinstance(limit, ast.Literal) and (type(limit.value) is not int or limit.value < 1):
                 self.fail(

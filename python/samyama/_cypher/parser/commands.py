@@ -1,4 +1,4 @@
-"""Parses commands about indexes and constraints, and SHOW and TERMINATE."""
+"""Parses index and constraint commands, and SHOW and TERMINATE."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ INDEX_KINDS = ("RANGE", "TEXT", "POINT", "LOOKUP", "FULLTEXT", "VECTOR", "BTREE"
 
 
 class Commands(Databases):
-    """The part of the parser for commands."""
+    """Parses commands."""
 
     def command(self) -> ast.Command | None:
         """Parses a command. Returns None if the statement is a query."""
@@ -42,9 +42,11 @@ class Commands(Databases):
     def _reject_server_commands(self) -> None:
         """Rejects Neo4j's commands about servers."""
         word = self.uppers[self.at]
-        is_about = word in ("DROP", "ALTER", "ENABLE", "RENAME") and self.is_word("SERVER", 1)
-        if is_about or word in ("DEALLOCATE", "REALLOCATE"):
-            what = f"{word} SERVER" if is_about else word
+        is_server_command = word in ("DROP", "ALTER", "ENABLE", "RENAME") and self.is_word(
+            "SERVER", 1
+        )
+        if is_server_command or word in ("DEALLOCATE", "REALLOCATE"):
+            what = f"{word} SERVER" if is_server_command else word
             message = f"{what} is not supported: use `samyama cluster add`, `replace` and `remove`"
             self.fail(message, e.NOT_SUPPORTED)
 
@@ -221,12 +223,12 @@ class Commands(Databases):
             return "exists", None
         if self.accept_op("::") or self.accept_word("TYPED"):
             return "type", self.type_text()
-        for word, meant in (
+        for word, entity_kind in (
             ("NODE", "node"),
             ("RELATIONSHIP", "relationship"),
             ("REL", "relationship"),
         ):
-            if self.is_word(word) and meant != entity:
+            if self.is_word(word) and entity_kind != entity:
                 self.fail(
                     f"This constraint applies to a {entity}: write {entity.upper()} instead of {word}"
                 )
@@ -280,10 +282,10 @@ class Commands(Databases):
         words: list[str] = []
         while (target := show_target(self.uppers[self.at])) is None:
             if not self.is_name() or self.uppers[self.at] in ("YIELD", "WHERE", "RETURN"):
-                things = "aliases, constraints, databases, functions, indexes, privileges, procedures, roles"
+                targets = "aliases, constraints, databases, functions, indexes, privileges, procedures, roles"
                 message = (
                     f"{' '.join(['SHOW', *words])} is not supported; SHOW supports"
-                    f" {things}, servers, settings, transactions, users"
+                    f" {targets}, servers, settings, transactions, users"
                 )
                 self.fail(message, e.NOT_SUPPORTED, start)
             words.append(self.uppers[self.at])
@@ -351,7 +353,7 @@ class Commands(Databases):
         return show
 
     def _tail(self) -> list[ast.Clause]:
-        """Parses ORDER BY, SKIP and LIMIT after YIELD. They become a WITH of their own."""
+        """Parses ORDER BY, SKIP and LIMIT after YIELD. They become a separate WITH."""
         if not any(self.is_word(word) for word in ("ORDER", "SKIP", "OFFSET", "LIMIT")):
             return []
         start = self.start()

@@ -1,4 +1,4 @@
-"""Parses commands about databases and aliases, and SHOW ALIASES."""
+"""Parses database and alias commands, and SHOW ALIASES."""
 
 from __future__ import annotations
 
@@ -27,19 +27,19 @@ _DEFAULTS = {"txLogEnrichment": "OFF", "defaultIsolation": "serializable"}
 
 
 class Databases(Accounts):
-    """The part of the parser for commands about databases."""
+    """Parses database commands."""
 
     def database_command(self) -> ast.Command | None:
         """Parses a command that changes databases or aliases. Returns None if there is none here."""
         word, start = self.uppers[self.at], self.start()
         if word not in ("CREATE", "DROP", "ALTER", "START", "STOP"):
             return None
-        place = 3 if self.is_words("CREATE", "OR", "REPLACE") else 1
-        is_composite = self.uppers[self.at + place] == "COMPOSITE"
-        kind = self.uppers[self.at + place + is_composite]
+        lookahead = 3 if self.is_words("CREATE", "OR", "REPLACE") else 1
+        is_composite = self.uppers[self.at + lookahead] == "COMPOSITE"
+        kind = self.uppers[self.at + lookahead + is_composite]
         is_named = (
-            self.is_name(place + is_composite + 1)
-            or self.kinds[self.at + place + is_composite + 1] == PARAMETER
+            self.is_name(lookahead + is_composite + 1)
+            or self.kinds[self.at + lookahead + is_composite + 1] == PARAMETER
         )
         # `CREATE database = (a)-->(b)` names a path.
         if kind not in ("DATABASE", "ALIAS") or not is_named:
@@ -47,15 +47,15 @@ class Databases(Accounts):
         if is_composite and (kind == "ALIAS" or word in ("ALTER", "START", "STOP")):
             message = "A composite database can only be created or dropped"
             self.fail(message, at=start)
-        self.at += place + is_composite + 1
+        self.at += lookahead + is_composite + 1
         if kind == "ALIAS":
-            return self._alias(start, word, is_replaced=place == 3)
+            return self._alias(start, word, is_replaced=lookahead == 3)
         name = self.database_name()
         if word in ("START", "STOP"):
             return ast.RunDatabase(start, self.end(), name, word == "STOP", self._wait())
         if word == "DROP":
             return self._drop_database(start, name, is_composite=is_composite)
-        mode = self._mode("database", word, is_replaced=place == 3)
+        mode = self._mode("database", word, is_replaced=lookahead == 3)
         return self._define_database(start, mode, name, is_composite=is_composite)
 
     def _mode(self, kind: str, word: str, *, is_replaced: bool) -> str:

@@ -21,7 +21,7 @@ PROCEDURE_ARGUMENT = "procedure argument"
 
 
 class Expressions(Atoms):
-    """The part of the parser for operators."""
+    """Parses operators."""
 
     def expression(self) -> ast.Expr:
         self.enter()
@@ -70,7 +70,7 @@ class Expressions(Atoms):
         return self._comparison_of(self._predicate())
 
     def test_of(self, subject: ast.Expr) -> ast.Expr:
-        """Parses the operators after an operand that the caller gives, such as ``> 3`` in ``CASE x WHEN > 3``."""
+        """Parses the operators after an already parsed operand, such as ``> 3`` in ``CASE x WHEN > 3``."""
         return self._comparison_of(self._predicate_of(subject))
 
     def _comparison_of(self, first: ast.Expr) -> ast.Expr:

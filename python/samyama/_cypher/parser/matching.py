@@ -23,7 +23,7 @@ _COMPARISONS = {
 
 
 class Matching(Expressions):
-    """The part of the parser for the modes of MATCH, and for SEARCH."""
+    """Parses the modes of MATCH, and SEARCH."""
 
     def begins_match_mode(self) -> bool:
         return self.uppers[self.at] in ("REPEATABLE", "DIFFERENT") and self.is_name(1)

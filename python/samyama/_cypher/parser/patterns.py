@@ -11,7 +11,7 @@ __all__ = ["Patterns"]
 
 
 class Patterns(Cursor):
-    """The part of the parser for patterns."""
+    """Parses patterns."""
 
     def expression(self) -> ast.Expr:
         raise AssertionError("implemented by the expression parser")
@@ -21,11 +21,11 @@ class Patterns(Cursor):
 
     def looks_like_pattern(self, ahead: int) -> bool:
         """Returns whether the parenthesis at the token ``ahead`` is the first node of a pattern with a relationship."""
-        place = self.at + ahead
-        if self.uppers[place] != "(":
+        position = self.at + ahead
+        if self.uppers[position] != "(":
             return False
         depth, size = 0, len(self.kinds)
-        inner = place + 1
+        inner = position + 1
         # After the parenthesis a node has `)`, `:` or `{`, perhaps with a name before it.
         if inner < size and self.kinds[inner] in (0, 1):
             inner += 1
@@ -33,19 +33,19 @@ class Patterns(Cursor):
             inner < size
             and not (self.kinds[inner] == OPERATOR and self.uppers[inner] in (")", ":", "{"))
             and self.uppers[inner] not in ("WHERE", "IS")
-            and not self._begins_predicate(place + 1)
+            and not self._begins_predicate(position + 1)
         ):
             return False
-        while place < size:
-            if self.kinds[place] == OPERATOR:
-                if self.uppers[place] in ("(", "{", "["):
+        while position < size:
+            if self.kinds[position] == OPERATOR:
+                if self.uppers[position] in ("(", "{", "["):
                     depth += 1
-                elif self.uppers[place] in (")", "}", "]"):
+                elif self.uppers[position] in (")", "}", "]"):
                     depth -= 1
                     if depth == 0:
                         break
-            place += 1
-        rest = "".join(self.uppers[place + 1 : place + 4]) if place + 1 < size else ""
+            position += 1
+        rest = "".join(self.uppers[position + 1 : position + 4]) if position + 1 < size else ""
         if rest.startswith("-["):
             return True
         if rest.startswith("<-"):

@@ -35,7 +35,7 @@ Segment = tuple[str, str, ast.Expr | None]
 
 
 class Privileges(Clauses):
-    """The part of the parser for GRANT, DENY and REVOKE."""
+    """Parses GRANT, DENY and REVOKE."""
 
     def account_name(self, what: str) -> ast.Expr:
         """Parses the name of a user, role or database, which can be a parameter."""
@@ -106,19 +106,19 @@ class Privileges(Clauses):
         """Parses a privilege and its target, up to TO or FROM."""
         start = self.start()
         found = self._privilege()
-        takes = found[0].takes
+        argument_kind = found[0].takes
         resource, parts = None, None
         segments: list[Segment] = [("database", "*", None)]
-        if "properties" in takes:
+        if "properties" in argument_kind:
             self.expect_op("{")
             resource, parts = "property", self._names_or_all("a property key")
             self.expect_op("}")
-        elif "labels" in takes:
+        elif "labels" in argument_kind:
             resource, parts = "label", self._names_or_all("a label")
-        elif "users" in takes:
+        elif "users" in argument_kind:
             segments = self._users()
-        elif takes and takes <= {"PROCEDURE", "FUNCTION", "SETTING"}:
-            segments = [(kind, name, None) for kind in takes for name in self._globs()]
+        elif argument_kind and argument_kind <= {"PROCEDURE", "FUNCTION", "SETTING"}:
+            segments = [(kind, name, None) for kind in argument_kind for name in self._globs()]
         self.expect_word("ON")
         graph = "HOME" if self.is_word("HOME") else "*"
         privilege, databases = self._target(found)
@@ -200,10 +200,10 @@ class Privileges(Clauses):
             self.at, word = self.at + 1, "DATA"
         privilege = next((candidate for candidate in found if candidate.on == word), None)
         if privilege is None or (is_home and word not in ("GRAPH", "DATABASE")):
-            wanted = " or ".join(
+            expected = " or ".join(
                 f"ON {'ALL ' * (candidate.on == 'DATA')}{candidate.on}" for candidate in found
             )
-            self.fail(f"{found[0].words} is a privilege {wanted}", at=at)
+            self.fail(f"{found[0].words} is a privilege {expected}", at=at)
         self.at += 1
         if is_home or word in ("DBMS", "DATA") or self.accept_op("*"):
             return privilege, [None]

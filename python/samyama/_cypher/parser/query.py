@@ -239,7 +239,7 @@ def _unwrapped(query: ast.Query) -> ast.SingleQuery:
 
 
 def _first_use(query: ast.Query) -> ast.Use | None:
-    """Returns a USE of the query itself. Those of its subqueries do not count."""
+    """Returns a USE of the query itself. Subqueries are ignored."""
     for part in query.parts:
         inner = (
             _first_use(clause.query) for clause in part.clauses if isinstance(clause, ast.Operand)
@@ -271,7 +271,7 @@ def parse(text: str, literals: Sequence[tuple[int, int]] = ()) -> ast.Statement:
     """
     tokens = tokenize(text)
     if literals:
-        # The plan cache has a lexer of its own. Where the two disagreed, the plan would contain the
+        # The plan cache has its own lexer. Where the two disagreed, the plan would contain the
         # literal's value and be reused for a query with another value.
         ends = dict(zip(tokens.starts, tokens.ends, strict=True))
         assert all(ends.get(start) == end for start, end in literals), "only tokens are stripped"

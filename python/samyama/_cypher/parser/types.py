@@ -73,7 +73,7 @@ _LONGEST = max(len(name.split()) for name in NAMES)
 
 
 class Types(Cursor):
-    """The part of the parser for types."""
+    """Parses types."""
 
     def type_text(self) -> str:
         """Parses a type such as ``INTEGER NOT NULL | LIST<STRING>``."""

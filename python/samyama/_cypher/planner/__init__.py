@@ -21,11 +21,11 @@
 
 Cypher fixes the order of clauses, so they are planned one after the other. The order is free only
 within one MATCH, so all decisions about cost are made there or in the rules. Every rule can be
-switched off by its name. The tests use this to check that a plan gives the same rows with the rule
+disabled by name. The tests use this to check that a plan gives the same rows with the rule
 and without it.
 
 The planner evaluates no expression and does not read the graph; it knows only the counts of the
-catalogue. The only errors it reports are about what is not supported. It does not search all join
+catalog. The only errors it reports are about what is not supported. It does not search all join
 orders by dynamic programming, and has no statistics about values.
 ``docs/architecture/planner.md`` lists all rules.
 """

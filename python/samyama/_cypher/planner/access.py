@@ -10,7 +10,7 @@ from samyama._cypher.planner.query_graph import Predicate, Relationship
 
 __all__ = ["HINTED", "Access", "all_nodes", "label_scan", "relationship_scan", "scan_cost"]
 
-#: The cost of an access that a hint demands. It is lower than every estimated cost.
+#: The cost of an access that a hint forces. It is lower than every estimated cost.
 HINTED = -1.0
 
 

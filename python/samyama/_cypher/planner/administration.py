@@ -16,7 +16,7 @@ __all__ = ["plan_administration"]
 
 
 def plan_administration(context: Context, command: ast.Command) -> p.Operator:
-    """Returns the operator of the command, and notes what the session has to check and to do for it."""
+    """Returns the operator of the command, and records the checks and actions that the session must perform."""
     for words in _words(command):
         context.require(*COMMANDS[words])
     lowering, fields = Lowering(context, {}, Patterns), _fields(command)

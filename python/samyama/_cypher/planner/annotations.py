@@ -177,7 +177,7 @@ def _rows_scanned(operator: p.RelationshipScan, before: float, _: float, catalog
 
 
 #: Estimates the rows of an operator. The arguments are the operator, the rows of its input, the
-#: rows of its right side for all input rows together, and the catalogue. Operators that are missing
+#: rows of its right side for all input rows together, and the catalog. Operators that are missing
 #: here return one row for each input row.
 _ROWS: dict[type, Callable[[Any, float, float, Catalog], float]] = {
     p.AllNodesScan: lambda _, before, __, catalog: before * catalog.nodes,

@@ -230,7 +230,7 @@ def _over_rows(context: Context, names: list[str]) -> Part:
     bound: Names = {name: context.new_slot() for name in names}
     source: p.Operator = p.Unwind(input=p.Argument(), slot=row, list=p.Parameter(ROWS))
     values: list[p.Expression] = [
-        p.Index(p.Slot(row), p.Literal(place)) for place in range(len(bound))
+        p.Index(p.Slot(row), p.Literal(index)) for index in range(len(bound))
     ]
     source = p.Projection(input=source, slots=list(bound.values()), expressions=values)
     part = Part(context, source, bound, top=True)

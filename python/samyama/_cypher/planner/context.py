@@ -1,4 +1,4 @@
-"""What all modules of the planner share during one compilation: text, catalogue, slots, parameters and warnings."""
+"""What all modules of the planner share during one compilation: text, catalog, slots, parameters and warnings."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ class Context:
         return self.slots - 1
 
     def name_slots(self, names: Names) -> None:
-        """Remembers the names of slots. A slot keeps its first name if a variable is passed on under another one."""
+        """Records the names of slots. A slot keeps its first name if a variable is passed on under another one."""
         self.variables.update(names)
         for name, slot in names.items():
             self.slot_names.setdefault(slot, shown(name))

@@ -52,7 +52,7 @@ FIRST_COLUMN = "first column"
 #: A call of a function with a body takes up to a hundred times as much memory as its text.
 EXPANDED_CALLS_MAX = 2_000
 
-#: More predicates than this at one place become a single filter, because each filter is one more
+#: More adjacent predicates than this become a single filter, because each filter is one more
 #: level of the plan.
 FILTERS_MAX = 16
 
@@ -257,14 +257,14 @@ class Lowering:
             self.context.not_supported(
                 node, f"A query with this many calls of {function.name}() is not supported"
             )
-        given = _with_defaults(node, function)
+        call_arguments = _with_defaults(node, function)
         if function.is_aggregating:
-            row = ast.ListLiteral(node.start, node.end, given)
+            row = ast.ListLiteral(node.start, node.end, call_arguments)
             values = {
                 "rows": self.lower(ast.Call(node.start, node.end, "collect", [row], node.distinct))
             }
         else:
-            pairs = zip(function.arguments, self.all(given), strict=True)
+            pairs = zip(function.arguments, self.all(call_arguments), strict=True)
             values = {
                 argument.name: _checked(value, argument, function) for argument, value in pairs
             }

@@ -1,6 +1,6 @@
-"""Finds out which labels, types and property keys an operator reads or writes, as far as the plan shows them.
+"""Determines which labels, types and property keys an operator reads or writes, as far as the plan shows them.
 
-A footprint can contain too much but never too little. In place of a set of names, None means *any
+A footprint is a conservative over-approximation. In place of a set of names, None means *any
 name*. If the names are not known, as for a procedure, a deletion or a function that reads a whole
 entity, the footprint contains any name, or is ``everything``.
 """

@@ -1,6 +1,6 @@
 """Plans the queries after USE on a composite database.
 
-Such a query is a separate statement for another database, which plans it with its own catalogue. So its text is sent
+Such a query is a separate statement for another database, which plans it with its own catalog. So its text is sent
 there, with the variables from outside as parameters.
 ``CALL (x) { USE shop.europe MATCH (n {id: x}) RETURN n.name AS name }`` becomes::
 

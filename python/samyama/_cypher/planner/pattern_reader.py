@@ -235,13 +235,13 @@ class PatternReader:
         if not conditions:
             return
         if relationship.is_bound:
-            whole = p.Quantifier(
+            list_predicate = p.Quantifier(
                 "all",
                 hop,
                 p.Slot(relationship.slot),
                 p.And(conditions) if len(conditions) > 1 else conditions[0],
             )
-            self.add_predicate(whole)
+            self.add_predicate(list_predicate)
             return
         relationship.hop = hop
         relationship.hop_predicate = p.And(conditions) if len(conditions) > 1 else conditions[0]

@@ -7,7 +7,7 @@ until everything is bound:
 2. If there is none, it begins a new part, where the rest of the pattern costs least.
 3. It adds each predicate as soon as all slots that the predicate needs are bound.
 
-The rules in ``planner/rules`` decide what is cheap, and which of several ways is taken. This module
+The rules in ``planner/rules`` decide what is cheap, and choose among alternatives. This module
 carries out their decisions.
 """
 
@@ -102,14 +102,14 @@ class Patterns:
         self.starts.hints = usable_hints(self.context, names, hints)
         bound = set(outer.values())
         # A predicate has to wait only for slots that this clause binds.
-        own = {
+        local_slots = {
             *graph.nodes,
             *(r.slot for r in graph.relationships),
             *(slot for slot, _ in graph.paths),
             *(slot for r in graph.relationships for slot in r.groups.values()),
         } - bound
         for relationship in graph.relationships:
-            reader.defer_hops(relationship, own)
+            reader.defer_hops(relationship, local_slots)
         # A variable from an earlier clause that stands alone, as in `MATCH (n)`, can hold null, which
         # matches nothing, or another value, which is an error. A step along a relationship makes
         # the same test itself.
@@ -118,7 +118,7 @@ class Patterns:
             is_node = p.Function("is pattern node", [p.Slot(slot)])
             graph.predicates.append(Predicate(is_node, set()))
         for predicate in graph.predicates:
-            predicate.needs &= own
+            predicate.needs &= local_slots
             if self.context.has_volatile_call and is_volatile(predicate.expression):
                 predicate.needs = {AT_THE_END}
         self.estimates = Estimates(self.context.catalog, graph)
@@ -329,7 +329,7 @@ class Patterns:
         return "hash_join" not in self.context.without
 
     def _cut(self, graph: QueryGraph) -> None:
-        """Cuts a pattern into two parts if following it as a whole would make too many rows in the middle.
+        """Cuts a pattern into two parts if following it as a whole would produce too many intermediate rows.
 
         The pattern is cut at a node. The node gets a second slot for the second part, and a
         predicate requires that both slots hold the same node.
@@ -350,7 +350,7 @@ class Patterns:
         graph.nodes.append(half)
         same = p.Comparison([p.Slot(node), p.Slot(half)], ["="])
         graph.predicates.append(Predicate(same, {node, half}))
-        # These results are about the pattern before the cut.
+        # These results apply to the pattern before the cut.
         graph.accesses.clear()
         self.estimates.costs.clear()
         self.cuts.append(same)
@@ -374,15 +374,15 @@ class Patterns:
         part = hash_join.part_around(access.binds & set(graph.nodes), graph, pending, bound)
         if part is None or not hash_join.can_compare(part.relationships, used):
             return None
-        about = graph.predicates.about(part.slots)
-        found = hash_join.keys(about, part, bound) if self._may_hash() else []
-        taken = [key.predicate for key in found]
-        own = [q for q in about if hash_join.is_independent(q, part) and q not in taken]
-        alone = QueryGraph(part.nodes, part.relationships, Predicates(own))
-        estimates = Estimates(self.context.catalog, alone)
+        relevant = graph.predicates.about(part.slots)
+        found = hash_join.keys(relevant, part, bound) if self._may_hash() else []
+        join_on = [key.predicate for key in found]
+        filters = [q for q in relevant if hash_join.is_independent(q, part) and q not in join_on]
+        subgraph = QueryGraph(part.nodes, part.relationships, Predicates(filters))
+        estimates = Estimates(self.context.catalog, subgraph)
         nested = start_point.followed(access, pending, bound, self.estimates)[0]
         best = start_point.choose(
-            self.starts.accesses(alone, part.relationships, set()),
+            self.starts.accesses(subgraph, part.relationships, set()),
             part.relationships,
             set(),
             estimates,
@@ -392,7 +392,7 @@ class Patterns:
         # be the smaller one.
         is_swapped = bool(found) and self.is_first and self.rows < rows
         if found:
-            is_cut = any(predicate.expression in self.cuts for predicate in taken)
+            is_cut = any(predicate.expression in self.cuts for predicate in join_on)
             if not is_cut and not hash_join.wins(self.rows, nested, cost, rows):
                 return None
         elif "keep_side" in self.context.without or not keep_side.wins(
@@ -401,19 +401,19 @@ class Patterns:
             return None
         inner = Patterns(self.context)
         inner.starts, inner.estimates, inner.mode = self.starts, estimates, self.mode
-        right = inner._join(p.Argument(), alone, set())
-        for predicate in [*taken, *own]:
+        right = inner._join(p.Argument(), subgraph, set())
+        for predicate in [*join_on, *filters]:
             graph.predicates.remove(predicate)
         for relationship in part.relationships:
             self._begin_with(graph, relationship, pending, used)
         self.single = False
-        sides, kept = (source, right), part.slots
+        sides, build_slots = (source, right), part.slots
         if is_swapped:
-            sides, kept = sides[::-1], bound & self._written(graph)
+            sides, build_slots = sides[::-1], bound & self._written(graph)
         bound |= part.slots
         if not found:
             self.rows *= max(1.0, rows)
-            return p.CartesianProduct(input=source, right=right, right_slots=sorted(kept))
+            return p.CartesianProduct(input=source, right=right, right_slots=sorted(build_slots))
         self.rows *= max(1.0, rows) * 0.1
         keys = [key.left for key in found], [key.right for key in found]
         if is_swapped:
@@ -423,7 +423,7 @@ class Patterns:
             right=sides[1],
             left_keys=keys[0],
             right_keys=keys[1],
-            right_slots=sorted(kept),
+            right_slots=sorted(build_slots),
         )
 
     @staticmethod

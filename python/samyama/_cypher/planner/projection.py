@@ -30,11 +30,11 @@ def plan_projection(
     is_grouped = any(find_aggregate(item.expression) for item in clause.items)
     if is_grouped:
         # A group does not correspond to a single line of a file.
-        kept = outer | {
+        retained = outer | {
             name: slot for name, slot in names.items() if name not in CSV_POSITION.values()
         }
-        source, columns = _aggregate(context, source, names, kept, clause.items)
-        names = kept
+        source, columns = _aggregate(context, source, names, retained, clause.items)
+        names = retained
     else:
         source, columns = _project(context, source, names, clause.items)
     new = {name: slot for name, slot, _ in columns}
@@ -80,34 +80,36 @@ def _aggregate(
     keys = Lowering(context, names, Patterns)
     key_slots: dict[int, int] = {}
     expressions: list[p.Expression] = []
-    beside = dict(kept)
-    for place, item in enumerate(items):
+    grouped_names = dict(kept)
+    for index, item in enumerate(items):
         if find_aggregate(item.expression):
             continue
-        slot = key_slots[place] = context.new_slot()
+        slot = key_slots[index] = context.new_slot()
         expressions.append(keys.lower(item.expression))
         if isinstance(item.expression, ast.Variable):
-            beside[item.expression.name] = slot
-    #: Keys that can be used beside an aggregate: variables and properties of variables.
+            grouped_names[item.expression.name] = slot
+    #: Keys that can be used alongside an aggregate: variables and properties of variables.
     simple: dict[Any, int] = {}
-    others = [item for place, item in enumerate(items) if place not in key_slots]
+    others = [item for index, item in enumerate(items) if index not in key_slots]
     if not all(is_aggregate(item.expression) for item in others):
         simple = {
-            signature(items[place].expression): slot
-            for place, slot in key_slots.items()
-            if is_simple_key(items[place].expression)
+            signature(items[index].expression): slot
+            for index, slot in key_slots.items()
+            if is_simple_key(items[index].expression)
         }
     aggregates = _Aggregates(context, keys)
-    made = Lowering(context, beside, Patterns, replace=simple, aggregate=aggregates.make)
+    output_lowering = Lowering(
+        context, grouped_names, Patterns, replace=simple, aggregate=aggregates.make
+    )
     columns: list[Column] = []
-    made_slots: list[int] = []
-    made_of: list[p.Expression] = []
-    for place, item in enumerate(items):
-        if place not in key_slots:
-            made_slots.append(context.new_slot())
-            made_of.append(made.lower(item.expression))
+    output_slots: list[int] = []
+    output_expressions: list[p.Expression] = []
+    for index, item in enumerate(items):
+        if index not in key_slots:
+            output_slots.append(context.new_slot())
+            output_expressions.append(output_lowering.lower(item.expression))
         columns.append(
-            (item.name, key_slots.get(place, made_slots[-1] if made_slots else -1), item)
+            (item.name, key_slots.get(index, output_slots[-1] if output_slots else -1), item)
         )
     source = p.Aggregation(
         input=source,
@@ -115,7 +117,7 @@ def _aggregate(
         keys=expressions,
         aggregates=aggregates.found,
     )
-    return p.Projection(input=source, slots=made_slots, expressions=made_of), columns
+    return p.Projection(input=source, slots=output_slots, expressions=output_expressions), columns
 
 
 class _Aggregates:
@@ -132,8 +134,8 @@ class _Aggregates:
         if same not in self.slots or any(map(is_volatile_call, walk(call))):
             self.slots[same] = slot = self.context.new_slot()
             function = "count_star" if call.star else call.name.lower()
-            given = self.arguments.all(call.arguments)
-            self.found.append(p.Aggregate(slot, function, given, call.distinct))
+            arguments = self.arguments.all(call.arguments)
+            self.found.append(p.Aggregate(slot, function, arguments, call.distinct))
         return p.Slot(self.slots[same])
 
 

@@ -100,10 +100,10 @@ def repetition_conditions(
         replace(quantifier, list=p.ListLiteral([p.Slot(singles[group])]))
         for group, quantifier in found.elements
     ]
-    if found.hop is not None and (every := conjunction(found.every)):
+    if found.hop is not None and (hop_condition := conjunction(found.every)):
         # `all` treats a single value as a one-element list, and a relationship in the pattern can have a variable
         # length.
         conditions += [
-            p.Quantifier("all", found.hop, p.Slot(slot), every) for slot in relationships
+            p.Quantifier("all", found.hop, p.Slot(slot), hop_condition) for slot in relationships
         ]
     return conditions

@@ -246,7 +246,7 @@ def _rows_projected(clause: ast.Projection, rows: float) -> float:
 def _copy_shared_columns(
     context: Context, source: p.Operator, columns: list[Column], taken: set[int]
 ) -> tuple[p.Operator, list[Column]]:
-    """Copies columns that share a slot with the outer row into slots of their own.
+    """Copies columns that share a slot with the outer row into separate slots.
 
     Without a match the columns of an optional subquery become null, and the variables of the outer
     row must not.

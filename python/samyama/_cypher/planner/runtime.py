@@ -32,7 +32,7 @@ _SEEKS = (p.NodeIndexSeek, p.RelationshipIndexSeek)
 
 
 def choose(context: Context, source: p.Operator, asked: str) -> p.Chunks | None:
-    """Returns how a reading plan runs in chunks, or None if it runs row by row.
+    """Returns how a read-only plan runs in chunks, or None if it runs row by row.
 
     ``asked`` is the runtime that the query names, in lower case. It is empty if there is none.
     """

@@ -45,17 +45,23 @@ def plan_selected(
     assert path.selector is not None, "checked by the caller"
     context, bound = patterns.context, set(outer.values())
     graph, lowering, nodes = _read(Lowering(context, outer, type(patterns)), path)
-    own = {*nodes, *lowering.names.values(), *(rel.slot for rel in graph.relationships)} - bound
+    local_slots = {
+        *nodes,
+        *lowering.names.values(),
+        *(rel.slot for rel in graph.relationships),
+    } - bound
     reader, after = PatternReader(context, graph), []
     for condition in lowering.all(conjuncts(where)):
-        if slots_of(condition) & own <= {nodes[0], nodes[-1]} and not is_volatile(condition):
+        if slots_of(condition) & local_slots <= {nodes[0], nodes[-1]} and not is_volatile(
+            condition
+        ):
             reader.add_predicate(condition)
         else:
             after.append(condition)
     for relationship in graph.relationships:
-        reader.defer_hops(relationship, own - {nodes[0], nodes[-1]})
+        reader.defer_hops(relationship, local_slots - {nodes[0], nodes[-1]})
     for predicate in graph.predicates:
-        predicate.needs &= own
+        predicate.needs &= local_slots
     source = _bind_ends(patterns, source, graph, nodes, bound)
     count = lowering.lower(path.selector.count)
     search = _search(source, graph, nodes, bound, lowering, count)

@@ -60,12 +60,12 @@ def _names(context: Context, command: ast.Show) -> p.Expression:
 
 def _table(context: Context, command: ast.Show, found: dict[str, int]) -> p.Operator:
     """Returns the operator that writes the constant rows of functions or procedures into the slots of their columns."""
-    wanted, row = list(dict.fromkeys([*found, "name"])), context.new_slot()
+    required, row = list(dict.fromkeys([*found, "name"])), context.new_slot()
     table = rows(SHOWN[command.target].source, context.registry)
     if "BUILT" in command.kinds or "DEFINED" in command.kinds:
         table = [entry for entry in table if entry["isBuiltIn"] == ("BUILT" in command.kinds)]
     items = [
-        p.MapLiteral(wanted, [_constant(entry[column]) for column in wanted]) for entry in table
+        p.MapLiteral(required, [_constant(entry[column]) for column in required]) for entry in table
     ]
     source: p.Operator = p.Unwind(input=p.Argument(), slot=row, list=p.ListLiteral(list(items)))
     if "EXECUTABLE" in command.kinds:

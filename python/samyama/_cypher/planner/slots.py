@@ -1,4 +1,4 @@
-"""Finds out which slots an operator or expression reads and writes.
+"""Determines which slots an operator or expression reads and writes.
 
 ``slots_read`` can return too many slots but never too few. The rules use it to prove that a slot is
 *not* needed.

@@ -93,12 +93,14 @@ class Starts:
         """Returns the seeks and scans for one relationship."""
         found: list[Access] = []
         hint = self.hints.get(relationship.slot)
-        about = graph.predicates.about((relationship.slot,))
+        relevant = graph.predicates.about((relationship.slot,))
         if "id_seek" not in self.context.without:
-            found += id_seek.relationship_accesses(relationship, about, bound)
+            found += id_seek.relationship_accesses(relationship, relevant, bound)
         if len(relationship.types) == 1 and "index_seek" not in self.context.without:
-            found += index_seek.relationship_seeks(self.context, relationship, about, bound, hint)
-        bounds = self._id_bounds(relationship.slot, about)
+            found += index_seek.relationship_seeks(
+                self.context, relationship, relevant, bound, hint
+            )
+        bounds = self._id_bounds(relationship.slot, relevant)
         if (
             (relationship.types or bounds)
             and hint is None

@@ -54,7 +54,7 @@ def plan_statement(
         else:
             source, columns = plan_query(context, statement.body)
         if not catalog.composite:
-            # A composite database has an empty catalogue, so every name would trigger a warning.
+            # A composite database has an empty catalog, so every name would trigger a warning.
             warn(context, statement.body)
         if context.writes or stages:
             kind = "rw" if columns else "w"

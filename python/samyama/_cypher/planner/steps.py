@@ -94,8 +94,8 @@ def step(
 def _into(hop: p.Operator, end: int, to: int, without: Set[str]) -> p.Operator:
     """Requires that the step ends at a node that is bound."""
     test = p.Filter(input=hop, predicate=p.Comparison([p.Slot(end), p.Slot(to)], ["="]))
-    better = None if "expand_into" in without else expand_into.apply(test)
-    return better or test
+    optimized = None if "expand_into" in without else expand_into.apply(test)
+    return optimized or test
 
 
 def _var_length(
@@ -164,18 +164,18 @@ def shortest_step(
     paths = {slot for slot, slots in graph.paths if relationship.slot in slots}
     found = guide(context, graph, relationship, bound)
     bound.add(relationship.slot)
-    every = [*found.every]
+    universal = [*found.every]
     if relationship.hop_predicate is not None:
-        every.insert(0, relationship.hop_predicate)
+        universal.insert(0, relationship.hop_predicate)
     low, high = relationship.length or (1, 1)
     is_all = relationship.shortest == "all"
     # If there are predicates on the whole path, the result is the shortest path that satisfies them.
     has_path_filter = any(
         predicate.needs & (paths | {relationship.slot}) for predicate in graph.predicates
     )
-    some = found.some if has_path_filter else []
-    if some and not every:
-        every = [p.Literal(True)]
+    existential = found.some if has_path_filter else []
+    if existential and not universal:
+        universal = [p.Literal(True)]
     longest = [*found.longest] if has_path_filter else []
     if has_path_filter and is_all:
         longest.append(p.Slot(shortest := context.new_slot()))
@@ -189,10 +189,10 @@ def shortest_step(
         min=low,
         max=high,
         all=is_all,
-        hop=found.hop if every else None,
-        predicate=conjunction(every),
+        hop=found.hop if universal else None,
+        predicate=conjunction(universal),
         longer=has_path_filter,
-        some=some,
+        some=existential,
         longest=longest,
     )
     if not has_path_filter:

@@ -36,8 +36,8 @@ def transformed(value: Any, change: Callable[[Any], Any]) -> Any:
 
 def conjunction(conditions: Sequence[p.Expression | None]) -> p.Expression | None:
     """Joins the conditions that are not None by AND. Returns None if there are none."""
-    given = [condition for condition in conditions if condition is not None]
-    return p.And(given) if len(given) > 1 else next(iter(given), None)
+    operands = [condition for condition in conditions if condition is not None]
+    return p.And(operands) if len(operands) > 1 else next(iter(operands), None)
 
 
 def let(slot: int, value: p.Expression, condition: p.Expression) -> p.Expression:

@@ -48,8 +48,8 @@ def writes_conflict(earlier: type[ast.Clause], later: type[ast.Clause]) -> bool:
     If so, the earlier one must finish all rows before the later one begins. CREATE makes something new for each row,
     which no other row can see. So it does not conflict with another CREATE, nor with SET.
     """
-    harmless = ((ast.Create, ast.Create), (ast.Create, ast.Set), (ast.Set, ast.Create))
-    return (earlier, later) not in harmless
+    compatible = ((ast.Create, ast.Create), (ast.Create, ast.Set), (ast.Set, ast.Create))
+    return (earlier, later) not in compatible
 
 
 def _reads(node: ast.Node) -> bool:

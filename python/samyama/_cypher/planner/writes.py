@@ -92,8 +92,8 @@ def _create(source: p.Operator, new: _NewPattern) -> p.Operator:
     if isinstance(source, p.Create):
         needed = [node.properties for node in new.nodes if node.properties is not None]
         read = set[int]().union(*map(slots_of, needed))
-        meets = read and any(made.slot in read for made in source.relationships)
-        if not meets and not any(map(holds_subplan, needed)):
+        has_dependency = read and any(rel.slot in read for rel in source.relationships)
+        if not has_dependency and not any(map(holds_subplan, needed)):
             return p.Create(
                 input=source.input,
                 nodes=[*source.nodes, *new.nodes],

@@ -19,7 +19,7 @@ class Registry:
         known = list(procedures)
         public = [proc for proc in known if not proc.is_internal]
         self._by_name = {proc.name.lower(): proc for proc in public if not proc.is_function}
-        #: The functions that users have defined, by their lower-case names.
+        #: User-defined functions, by their lower-case names.
         self.functions = {proc.name.lower(): proc for proc in public if proc.is_function}
         #: The procedures behind commands, which CALL does not find.
         self.internal = {proc.name: proc for proc in known if proc.is_internal}

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 __all__ = ["KINDS", "OF_SYSTEM", "SHOWN", "Shown", "show_target"]
 
-#: The kinds that the words before the target to show select, where they are not the words themselves.
+#: Maps SHOW modifiers to the kinds that they select, where the two differ.
 KINDS = {
     "UNIQUENESS": ["UNIQUE"],
     "REL": ["RELATIONSHIP"],
@@ -41,7 +41,7 @@ class Shown:
 
 _OF_USERS = ("show_privilege", "show_user")
 
-#: The commands that show what the database ``system`` has.
+#: The commands that read the ``system`` database.
 OF_SYSTEM = {
     "DATABASE": Shown("databases", 13, words="DEFAULT|HOME", takes_names=True),
     "ALIAS": Shown("aliases", 6, ("show_alias",)),

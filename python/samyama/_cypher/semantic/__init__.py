@@ -1,7 +1,6 @@
 """The semantic analysis: it checks everything about a statement that can be checked without the graph.
 
-It runs between the parser and the planner, and goes through the clauses once, in order. Assertions
-call it the static pass. These are its modules:
+It runs between the parser and the planner, and goes through the clauses once, in order. Its modules:
 
 - ``analyser`` holds what the modules share, and ``scope`` the variables that a clause can use.
 - ``queries`` checks the order of clauses and UNION, and calls the module for each clause:

@@ -42,7 +42,7 @@ class Analyser:
     """The state of the analysis of one statement, or of the body of one procedure.
 
     ``parameters`` holds the parameters that the client sent, or None if they are not known. ``no_aggregates`` says
-    why an aggregate cannot appear at the current place, and is empty if it can. ``no_writes`` says the same about
+    why an aggregate cannot appear at the current position, and is empty if it can. ``no_writes`` says the same about
     clauses that write.
     """
 
@@ -92,7 +92,7 @@ class Analyser:
         return node.start + (tokens.starts[(aliases or found)[0]] if found else 0)
 
     def place(self, node: ast.Node) -> str:
-        """Returns a string such as `` in line 3``, for messages about another place, or an empty string.
+        """Returns a string such as `` in line 3``, for messages about another location, or an empty string.
 
         It is empty if the statement has only one line.
         """
@@ -133,8 +133,8 @@ class Analyser:
         if symbol is not None:
             return symbol
         if name in scope.hidden:
-            problem, why = scope.hidden[name]
-            self.fail(node, problem, f"Variable `{name}` not defined. `{name}` {why}")
+            problem, reason = scope.hidden[name]
+            self.fail(node, problem, f"Variable `{name}` not defined. `{name}` {reason}")
         hint = did_you_mean(name, scope.visible())
         self.fail(node, e.UNDEFINED_VARIABLE, f"Variable `{name}` not defined{hint}")
 

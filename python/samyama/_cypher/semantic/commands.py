@@ -46,7 +46,7 @@ def _show(queries: Queries, command: ast.Show) -> None:
     command.star = False
     for name in command.names:
         queries.expressions.value(name, Scope())
-    # The WHERE and the ORDER BY of YIELD also know a column by the name that it had before AS.
+    # The WHERE and the ORDER BY of YIELD can also refer to a column by its name before AS.
     renamed = {column: scope.names[name] for column, name in pairs if column not in scope.names}
     if command.where is not None:
         with queries.analyser.aggregates("in WHERE"):
@@ -66,16 +66,16 @@ def _show(queries: Queries, command: ast.Show) -> None:
 
 
 def _keep_order_of_yield(clause: ast.Projection, yielded: list[str], scope: Scope) -> None:
-    """Replaces the star of RETURN. Behind SHOW its columns have the order of YIELD, not that of their names."""
+    """Replaces the star of RETURN. After SHOW, columns are in YIELD order, not sorted by name."""
     if scope.names.keys() != set(yielded):
         return
-    start, own = clause.start, {item.name for item in clause.items}
-    every = [
+    start, explicit_names = clause.start, {item.name for item in clause.items}
+    star_items = [
         ast.Item(start, start, ast.Variable(start, start, name), name, True)
         for name in yielded
-        if name not in own
+        if name not in explicit_names
     ]
-    clause.items, clause.star = every + clause.items, False
+    clause.items, clause.star = star_items + clause.items, False
 
 
 def _yields(queries: Queries, command: ast.Show, shown: Shown) -> list[tuple[str, str]]:

@@ -22,7 +22,7 @@ _NOT_RETURNED = "is not visible after NEXT; return it from the preceding query"
 
 
 class Composition:
-    """The part of the analysis for NEXT, WHEN and braces. ``done`` holds the checked clauses of a query."""
+    """Checks NEXT, WHEN and braces. ``done`` holds the checked clauses of a query."""
 
     def __init__(self, queries: Queries) -> None:
         self.queries, self.analyser = queries, queries.analyser
@@ -31,7 +31,7 @@ class Composition:
     def next(
         self, clause: ast.Next, before: ast.Clause, scope: Scope, done: list[ast.Clause]
     ) -> Scope:
-        """Returns the scope after NEXT. ``before`` is the clause before it, as the parser has made it.
+        """Returns the scope after NEXT. ``before`` is the clause before it, as parsed.
 
         RETURN becomes WITH. A query without columns passes on one row. As in Neo4j, it passes on all its rows if it
         ends with CALL or is a WHEN.
@@ -75,8 +75,8 @@ class Composition:
         for part in clause.query.parts:
             row = self._new_name()
             cells: dict[str, ast.Expr] = {
-                name: ast.Index(at, at, ast.Variable(at, at, row), ast.Literal(at, at, place))
-                for place, name in enumerate(names)
+                name: ast.Index(at, at, ast.Variable(at, at, row), ast.Literal(at, at, index))
+                for index, name in enumerate(names)
             }
             part.clauses[:0] = [
                 ast.Unwind(at, at, ast.Variable(at, at, rows), row),

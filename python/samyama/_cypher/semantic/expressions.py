@@ -190,9 +190,9 @@ class Expressions:
         right = self.value(node.right, scope)
         if operator not in "+-*/%^":
             return BOOLEAN
-        wanted = arithmetic.operands(operator, left, right)
+        expected = arithmetic.operands(operator, left, right)
         for operand, found, allowed in zip(
-            (node.left, node.right), (left, right), wanted, strict=True
+            (node.left, node.right), (left, right), expected, strict=True
         ):
             if not fits(found, allowed):
                 message = f"Type mismatch: expected {allowed} for `{operator}` but was {found}"
@@ -259,19 +259,19 @@ class Expressions:
                 types = [self.value(argument, scope) for argument in node.arguments]
         else:
             types = [self.value(argument, scope) for argument in node.arguments]
-        for place, (argument, found) in enumerate(zip(node.arguments, types, strict=True)):
-            wanted = function.wanted(place)
+        for index, (argument, found) in enumerate(zip(node.arguments, types, strict=True)):
+            expected = function.wanted(index)
             if (
-                wanted == MAP
+                expected == MAP
                 and function.name.startswith("apoc.")
                 and _may_be_entity(argument, found)
             ):
                 # APOC accepts a node or relationship in place of its property map.
-                node.arguments[place] = ast.Call(
+                node.arguments[index] = ast.Call(
                     argument.start, argument.end, "properties", [argument]
                 )
-            elif not fits(found, wanted):
-                message = f"Type mismatch: {function.name}() expected {wanted} but was {found}"
+            elif not fits(found, expected):
+                message = f"Type mismatch: {function.name}() expected {expected} but was {found}"
                 self.analyser.fail(argument, e.WRONG_TYPE, message)
         if function.name == "range" and FLOAT in types:
             # range() truncates a float that comes from the data. The TCK expects a float in the
@@ -295,13 +295,13 @@ class Expressions:
             function.max_arity is None or count <= function.max_arity
         ):
             return
-        wanted = f"{function.min_arity}"
+        expected = f"{function.min_arity}"
         if function.max_arity is None:
-            wanted = f"at least {wanted}"
+            expected = f"at least {expected}"
         elif function.max_arity != function.min_arity:
-            wanted += f" to {function.max_arity}"
-        noun = "argument" if wanted.endswith("1") and " to " not in wanted else "arguments"
-        message = f"{function.name}() takes {wanted} {noun}, got {count}: {function.signature}"
+            expected += f" to {function.max_arity}"
+        noun = "argument" if expected.endswith("1") and " to " not in expected else "arguments"
+        message = f"{function.name}() takes {expected} {noun}, got {count}: {function.signature}"
         self.analyser.fail(node, e.WRONG_ARGUMENT_COUNT, message)
 
     # -------------------------------------------------------------------------------------------- comprehensions

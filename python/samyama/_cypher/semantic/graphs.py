@@ -1,4 +1,4 @@
-"""Finds out which graph each part of a statement uses, and checks where USE appears.
+"""Determines which graph each part of a statement uses, and checks where USE appears.
 
 A statement on a standard database runs on one graph, whatever it consists of. On a composite database, each query
 after a USE runs on the graph that it names. The enclosing query processes their rows and has no graph.

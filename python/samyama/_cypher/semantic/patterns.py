@@ -35,7 +35,7 @@ _RELATIONSHIPS = list_of(RELATIONSHIP)
 
 
 class Patterns:
-    """The part of the analysis for patterns that are matched."""
+    """Checks patterns that are matched."""
 
     def __init__(self, queries: Queries) -> None:
         self.queries, self.analyser = queries, queries.analyser
@@ -161,9 +161,9 @@ class Patterns:
         self.analyser.analysis.has_pattern = True
         for part in path_parts(path):
             if isinstance(part, ast.Quantified):
-                why = "is not visible inside a quantified pattern, which sees only variables bound before the MATCH"
+                reason = "is not visible inside a quantified pattern, which sees only variables bound before the MATCH"
                 new = [name for name in scope.names if before.find(name) is None]
-                inner = self._inside(part, before.without(new, e.OUT_OF_PATTERN, why))
+                inner = self._inside(part, before.without(new, e.OUT_OF_PATTERN, reason))
                 self._conditions(part.path, inner, before)
                 if part.where is not None:
                     self._where(part.where, inner)

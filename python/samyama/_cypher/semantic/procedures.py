@@ -26,7 +26,7 @@ __all__ = ["Calls"]
 
 
 class Calls:
-    """The part of the analysis for calls of procedures."""
+    """Checks procedure calls."""
 
     def __init__(self, queries: Queries) -> None:
         self.queries, self.analyser = queries, queries.analyser
@@ -84,22 +84,20 @@ class Calls:
     ) -> None:
         if clause.arguments is None:
             clause.arguments = self._implicit(clause, procedure, is_alone=is_alone)
-        given = clause.arguments
-        least, most = procedure.required, len(procedure.arguments)
+        arguments = clause.arguments
+        min_arity, max_arity = procedure.required, len(procedure.arguments)
         with self.analyser.aggregates("as the argument of a procedure; use WITH first"):
-            types = [self.queries.expressions.value(argument, scope) for argument in given]
-        if not least <= len(given) <= most:
-            wanted = f"{most}" if least == most else f"{least} to {most}"
-            noun = "argument" if wanted == "1" else "arguments"
-            message = (
-                f"{procedure.name} takes {wanted} {noun}, got {len(given)}: {procedure.signature}"
-            )
+            types = [self.queries.expressions.value(argument, scope) for argument in arguments]
+        if not min_arity <= len(arguments) <= max_arity:
+            expected = f"{max_arity}" if min_arity == max_arity else f"{min_arity} to {max_arity}"
+            noun = "argument" if expected == "1" else "arguments"
+            message = f"{procedure.name} takes {expected} {noun}, got {len(arguments)}: {procedure.signature}"
             self.analyser.fail(clause, e.WRONG_ARGUMENT_COUNT, message)
         checked: list[ast.Expr] = []
-        for node, found, argument in zip(given, types, procedure.arguments, strict=False):
+        for node, found, argument in zip(arguments, types, procedure.arguments, strict=False):
             checked.append(self._checked(node, found, argument, procedure))
         clause.arguments = checked
-        for argument in procedure.arguments[len(given) :]:
+        for argument in procedure.arguments[len(arguments) :]:
             assert argument.default is not None, "an optional argument has a default"
             clause.arguments.append(parse_expression(argument.default))
 
@@ -108,7 +106,7 @@ class Calls:
     ) -> ast.Expr:
         """Checks the type of an argument, and returns it.
 
-        Unless the type is sure to fit, the result is a call that checks the value at run time.
+        Unless the type is known to match, the result is a call that checks the value at run time.
         """
         accepted = accepting(argument.type)
         if not fits(found, accepted):
@@ -117,12 +115,12 @@ class Calls:
                 f" but was {found}"
             )
             self.analyser.fail(node, e.WRONG_TYPE, message)
-        wanted = parse(argument.type)
-        if accepted == ANY or (found == wanted and wanted.element is None):
+        expected = parse(argument.type)
+        if accepted == ANY or (found == expected and expected.element is None):
             return node
         # An integer is converted if a float is required. Integers in a list are not converted.
-        asked = wanted if wanted == FLOAT else accepted
-        words = [asked.written, procedure.name, argument.name]
+        checked_type = expected if expected == FLOAT else accepted
+        words = [checked_type.written, procedure.name, argument.name]
         literals: list[ast.Expr] = [ast.Literal(node.start, node.end, word) for word in words]
         return ast.Call(node.start, node.end, PROCEDURE_ARGUMENT, [node, *literals])
 
@@ -134,33 +132,33 @@ class Calls:
             message = "A procedure call inside a query needs its arguments in parentheses"
             self.analyser.fail(clause, e.NO_PARENTHESES, message)
         known = self.analyser.parameters
-        given: list[ast.Expr] = []
+        arguments: list[ast.Expr] = []
         for argument in procedure.arguments:
             if known is not None and argument.name not in known:
                 if argument.default is not None:
                     break
                 message = f"Expected parameter(s): {argument.name}"
                 self.analyser.fail(clause, e.MISSING_PARAMETER, message)
-            given.append(ast.Parameter(clause.start, clause.end, argument.name))
-        return given
+            arguments.append(ast.Parameter(clause.start, clause.end, argument.name))
+        return arguments
 
     def _yields(
         self, clause: ast.ProcedureCall, procedure: Procedure, *, is_alone: bool
     ) -> list[tuple[str, str]]:
         """Returns the columns that are used, each with its variable."""
-        every = [(name, name) for name in procedure.column_names]
+        all_columns = [(name, name) for name in procedure.column_names]
         if clause.star:
             if not is_alone:
                 message = "YIELD * can only be used in a standalone CALL"
                 self.analyser.fail(clause, e.YIELD_STAR_INSIDE, message)
-            return every
+            return all_columns
         if clause.yields is not None:
-            if not every and clause.yields:
+            if not all_columns and clause.yields:
                 message = f"{procedure.name} has no columns: it cannot have YIELD"
                 self.analyser.fail(clause, e.YIELD_OF_VOID, message)
             return clause.yields
-        if every and not is_alone:
+        if all_columns and not is_alone:
             columns = ", ".join(procedure.column_names)
             message = f"{procedure.name} returns columns; select them with YIELD: {columns}"
             self.analyser.fail(clause, e.YIELD_MISSING, message)
-        return every
+        return all_columns

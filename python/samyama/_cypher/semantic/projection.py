@@ -79,7 +79,7 @@ def _pin_significant_literals(clause: ast.Projection) -> None:
 
 
 class Projections:
-    """The part of the analysis for WITH and RETURN."""
+    """Checks WITH and RETURN."""
 
     def __init__(self, queries: Queries) -> None:
         self.queries, self.analyser = queries, queries.analyser
@@ -114,8 +114,8 @@ class Projections:
                 self.analyser.fail(item, e.NO_ALIAS, message)
         for item, (_, symbol) in zip(clause.items, columns, strict=True):
             item.name = symbol.name
-        why = f"is not visible after the WITH{self.analyser.place(clause)}; add it to that WITH"
-        return scope.after_projection(names, e.UNDEFINED_VARIABLE, why), columns
+        reason = f"is not visible after the WITH{self.analyser.place(clause)}; add it to that WITH"
+        return scope.after_projection(names, e.UNDEFINED_VARIABLE, reason), columns
 
     # ---------------------------------------------------------------------------------------------------- items
 
@@ -133,14 +133,14 @@ class Projections:
                 self.analyser.fail(
                     item, e.ALREADY_BOUND, f"Variable `{item.name}` already declared"
                 )
-        # An item takes four times the memory of a place in a list.
+        # An item takes four times the memory of a list entry.
         self.analyser.pass_variables(clause, 4 * len(scope.names))
         start = clause.start
-        every = [
+        star_items = [
             ast.Item(start, start, ast.Variable(start, start, name), name, True)
             for name in sorted(scope.names.keys() - {item.name for item in clause.items})
         ]
-        clause.items, clause.star = every + clause.items, False
+        clause.items, clause.star = star_items + clause.items, False
 
     def _check_names(self, clause: ast.Projection) -> None:
         seen: set[str] = set()
@@ -205,8 +205,8 @@ class Projections:
         if not shape.hides:
             return Scope({**scope.names, **names}, scope.fixed, scope.hidden)
         what = "DISTINCT" if shape.clause.distinct else "an aggregate"
-        why = f"is not visible after a {shape.word} with {what}, which does not project it"
-        return scope.after_projection(names, e.INACCESSIBLE_VARIABLE, why)
+        reason = f"is not visible after a {shape.word} with {what}, which does not project it"
+        return scope.after_projection(names, e.INACCESSIBLE_VARIABLE, reason)
 
     def _order(self, shape: _Shape, sorted_in: Scope) -> None:
         for item in shape.clause.order:
@@ -227,8 +227,8 @@ class Projections:
         aggregate = aggregation.find_aggregate(node)
         if aggregate is None:
             return
-        for given in aggregate.arguments:
-            self.expressions.value(given, sorted_in)
+        for argument in aggregate.arguments:
+            self.expressions.value(argument, sorted_in)
         message = f"{aggregate.name}() in ORDER BY must also appear in the {shape.word}"
         self.analyser.fail(aggregate, e.AGGREGATE_NOT_PROJECTED, message)
 

@@ -72,7 +72,7 @@ class Queries:
             if ended_by:
                 message = f"No clause can follow {ended_by}; use WITH to continue"
                 self.analyser.fail(clause, e.BEHIND_RETURN, message)
-            is_alone = top and last == 0
+            is_standalone = top and last == 0
             # Scripts have thousands of CREATE clauses, which keep no such list.
             if not isinstance(clause, ast.Create):
                 hidden = 0 if top else len(scope.hidden)
@@ -86,13 +86,13 @@ class Queries:
                     message = "In EXISTS, COUNT or COLLECT, the parts of a composed query must end with RETURN"
                     self.analyser.fail(clause, e.NO_END, message)
                 continue
-            scope, columns = self.clause(clause, scope, is_alone=is_alone, top=top)
+            scope, columns = self.clause(clause, scope, is_alone=is_standalone, top=top)
             done.append(clause)
             ended_by = _ends_by(clause)
             must_end = needs_end if at == last else isinstance(part.clauses[at + 1], ast.Next)
             if must_end and not ended_by:
-                brings = len(scope.names) > len(before)
-                self._check_end(clause, brings=brings, is_alone=is_alone)
+                adds_variables = len(scope.names) > len(before)
+                self._check_end(clause, brings=adds_variables, is_alone=is_standalone)
         part.clauses = done
         return columns if ended_by == "RETURN" or (top and last == 0) else []
 
@@ -180,10 +180,10 @@ class Queries:
                 last.items = [items[name] for name in names]
             elif part_names != names:
                 found = ", ".join(f"`{name}`" for name, _ in columns) or "none"
-                wanted = ", ".join(f"`{name}`" for name in names) or "none"
+                expected = ", ".join(f"`{name}`" for name in names) or "none"
                 message = (
                     "All parts of a UNION must have the same columns (in the same order after USE):"
-                    f" the first has {wanted}, this one has {found}"
+                    f" the first has {expected}, this one has {found}"
                 )
                 self.analyser.fail(part, e.OTHER_COLUMNS, message)
         if len(set(query.all)) > 1:

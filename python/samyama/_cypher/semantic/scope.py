@@ -48,7 +48,7 @@ class Symbol(NamedTuple):
 
 @dataclass(slots=True)
 class Scope:
-    """The variables at one place of a statement, by the name that the user wrote.
+    """The variables at one point in a statement, by the name that the user wrote.
 
     ``names`` holds the variables that the next WITH can hide. ``fixed`` holds the variables from
     outside a subquery. They stay visible after every WITH in the subquery, and no other variable
@@ -79,9 +79,9 @@ class Scope:
 
     def after_projection(self, names: dict[str, Symbol], problem: Problem, why: str) -> Scope:
         """Returns the scope after a clause that passes on only ``names``."""
-        gone = {name: (problem, why) for name in self.names if name not in names}
+        dropped = {name: (problem, why) for name in self.names if name not in names}
         hidden = {n: c for n, c in self.hidden.items() if n not in names}
-        return Scope(names, self.fixed, hidden | gone)
+        return Scope(names, self.fixed, hidden | dropped)
 
     def without(self, names: Iterable[str | None], problem: Problem, why: str) -> Scope:
         """Returns this scope with a better explanation for names that are not visible in it."""

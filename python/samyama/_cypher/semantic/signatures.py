@@ -10,7 +10,7 @@ an entity (:class:`Reads`). The planner moves a call, shares its result or looks
 only if the value is the same for every row, and separates a call that reads from a clause that
 writes.
 
-The functions in the folder ``functions`` have a body in Cypher, which the planner puts in the place of each call.
+The functions in the folder ``functions`` have a body in Cypher, which the planner inlines at each call.
 """
 
 from __future__ import annotations
@@ -227,7 +227,7 @@ file | Load CSV | | STRING | The file that LOAD CSV reads. | INPUT
 linenumber | Load CSV | | INTEGER | The line from which LOAD CSV has read this row. | INPUT
 """
 
-#: Functions with a syntax of their own, which the parser knows.
+#: Functions with special syntax, which the parser knows.
 SYNTAX = {"all", "any", "none", "single", "reduce"}
 #: Functions that take any number of arguments.
 VARIADIC = {"coalesce"}
@@ -275,7 +275,7 @@ class Function:
 
     name: str
     category: str
-    #: The arguments as users see them. For functions with a syntax of their own this is not a list
+    #: The arguments as users see them. For functions with special syntax this is not a list
     #: of arguments.
     written: str
     arguments: tuple[Argument, ...]
@@ -392,14 +392,14 @@ def _clocks() -> list[Function]:
         "transaction": "The current time, fixed for the whole transaction.",
     }
     for name, result in kinds.items():
-        for clock, about in clocks.items():
+        for clock, description in clocks.items():
             arguments = "timezone = null :: ANY"
             call = f"{name}.{clock}"
             varies = "ROW" if clock == "realtime" else "STATEMENT"
-            found.append(_function(call, "Temporal", arguments, result, about, varies))
+            found.append(_function(call, "Temporal", arguments, result, description, varies))
         arguments = "unit :: STRING, input = now :: ANY, fields = null :: MAP"
-        about = "Truncate to a unit; the fields override smaller components."
-        found.append(_function(f"{name}.truncate", "Temporal", arguments, result, about))
+        description = "Truncate to a unit; the fields override smaller components."
+        found.append(_function(f"{name}.truncate", "Temporal", arguments, result, description))
     return found
 
 
@@ -417,11 +417,13 @@ def _read() -> tuple[Function, ...]:
     for line in _TABLE.strip().splitlines():
         cells = [cell.strip().replace("\0", "|") for cell in line.replace(r"\|", "\0").split("|")]
         found.append(_function(*cells))
-    for about, signature, notes, body in definitions_in(Path(__file__).parents[1] / "functions"):
+    for description, signature, notes, body in definitions_in(
+        Path(__file__).parents[1] / "functions"
+    ):
         head, _, result = signature.rpartition(") :: ")
         name, _, written = head.partition("(")
         category = _CATEGORIES.get(name) or _CATEGORIES.get(name.rpartition(".")[0], "Scalar")
-        function = _function(name.strip("`"), category, written, result, about, notes)
+        function = _function(name.strip("`"), category, written, result, description, notes)
         found.append(replace(function, body=body))
     return tuple(sorted(found, key=lambda function: function.name.lower()))
 
@@ -457,7 +459,7 @@ def find(name: str) -> Function | None:
 
 
 def function_of(declared: Procedure) -> Function:
-    """Returns a function that a user has defined."""
+    """Returns a user-defined function."""
     arguments = tuple(
         Argument(arg.name, arg.type, accepting(arg.type), arg.default) for arg in declared.arguments
     )

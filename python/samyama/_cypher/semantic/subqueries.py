@@ -19,7 +19,7 @@ __all__ = ["Subqueries"]
 
 
 class Subqueries:
-    """The part of the analysis for CALL { }."""
+    """Checks CALL { }."""
 
     def __init__(self, queries: Queries) -> None:
         self.queries, self.analyser = queries, queries.analyser
@@ -97,8 +97,8 @@ class Subqueries:
         """Returns the scope at the beginning of the subquery."""
         if clause.import_all:
             return scope.enclosing()
-        why = "is not visible inside CALL { }; import it with CALL (name) { }"
-        hidden = {**scope.hidden, **dict.fromkeys(scope.visible(), (e.UNDEFINED_VARIABLE, why))}
+        reason = "is not visible inside CALL { }; import it with CALL (name) { }"
+        hidden = {**scope.hidden, **dict.fromkeys(scope.visible(), (e.UNDEFINED_VARIABLE, reason))}
         if clause.imports is not None:
             fixed: dict[str, Symbol] = {}
             for name in clause.imports:

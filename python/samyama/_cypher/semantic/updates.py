@@ -23,7 +23,7 @@ _DELETED = of("NODE", "RELATIONSHIP", "PATH")
 
 
 class Updates:
-    """The part of the analysis for clauses that write."""
+    """Checks clauses that write."""
 
     def __init__(self, queries: Queries) -> None:
         self.queries, self.analyser = queries, queries.analyser
@@ -62,14 +62,14 @@ class Updates:
             self.analyser.fail(path, e.UNEXPECTED_SYNTAX, message)
         if path.where is not None:
             self.analyser.fail(path.where, e.UNEXPECTED_SYNTAX, f"WHERE cannot be used in {word}")
-        is_alone = not path.relationships
+        is_standalone = not path.relationships
         names = [
             part.variable for part in path_parts(path) if scope.find(part.variable or "") is None
         ]
-        why = f"is created by the same {word}, so its properties cannot refer to it"
+        reason = f"is created by the same {word}, so its properties cannot refer to it"
         # MERGE also searches by these properties, so they can only use variables from before the
         # clause.
-        before = scope.copy().without(names, e.CREATED_HERE, why)
+        before = scope.copy().without(names, e.CREATED_HERE, reason)
         for part in path_parts(path):
             if isinstance(part, ast.Quantified):
                 message = f"Quantified patterns cannot be used in {word}"
@@ -78,9 +78,9 @@ class Updates:
                 self.analyser.fail(
                     part.where, e.UNEXPECTED_SYNTAX, f"WHERE cannot be used in {word}"
                 )
-            seen = before if word == "MERGE" else scope.without(names, e.CREATED_HERE, why)
+            seen = before if word == "MERGE" else scope.without(names, e.CREATED_HERE, reason)
             if isinstance(part, ast.NodePattern):
-                self._new_node(part, scope, seen, word, is_alone=is_alone)
+                self._new_node(part, scope, seen, word, is_alone=is_standalone)
             else:
                 self._new_relationship(part, scope, seen, word)
         if path.variable is not None:

@@ -1,10 +1,10 @@
 """Warnings about queries that are valid but probably not what the user wants.
 
 Each kind of warning has its own module, with a function that looks at the syntax tree after the
-semantic analysis, and at the catalogue. The function reports what it finds with ``Context.notify``
+semantic analysis, and at the catalog. The function reports what it finds with ``Context.notify``
 and changes nothing.
 
-Warnings are about the text of the user, not about the bodies of procedures or the plan. The planner
+Warnings apply to the user's query, not to procedure bodies or the plan. The planner
 itself reports hints that it cannot follow (``planner.hints``).
 """
 

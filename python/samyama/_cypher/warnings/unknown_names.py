@@ -83,11 +83,11 @@ def warn_of_unknown_names(context: Context, nodes: Nodes) -> None:
     if not missing:
         return
     written = {use for kind in WRITTEN for node in nodes.of(kind) for use in _written(node)}
-    for kind, name, place in missing:
+    for kind, name, location in missing:
         if context.has_max_notifications:
             return
         if (kind, name) not in written:
-            _warn(context, kind, name, place, known[kind])
+            _warn(context, kind, name, location, known[kind])
 
 
 def _warn(context: Context, kind: str, name: str, place: ast.Node, known: Collection[str]) -> None:

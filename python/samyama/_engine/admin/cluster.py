@@ -25,7 +25,7 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     #: Its Raft group, which is never reused. A composite database has none.
     group: int | None = None
     uuid: str = msgspec.field(default_factory=lambda: str(uuid4()))
-    #: The id of the seed with which it began, and whether its access has not been set since.
+    #: The id of its seed, and whether its access has not been set since.
     seed: str | None = None
     seeding: bool | None = None
     stopped: bool = False
@@ -114,8 +114,8 @@ class Cluster:
         by_age = sorted((db.group, db) for db in self.databases.values() if db.group)
         demands = [db.demand() for _, db in by_age]
         votes = {id: member["voter"] for id, member in self.members.items()}
-        placed = place(demands, votes, set(self.voters) - self._placed_voters)
-        for (_, db), new in zip(by_age, placed, strict=True):
+        placements = place(demands, votes, set(self.voters) - self._placed_voters)
+        for (_, db), new in zip(by_age, placements, strict=True):
             db.primaries, db.secondaries, db.leader = new.primaries, new.secondaries, new.leader
             if db.initial_members is None:
                 db.initial_members = new.primaries

@@ -51,7 +51,7 @@ def place(
         )
         return sorted(ranked[:count])
 
-    placed = []
+    placements = []
     for demand in demands:
         old = demand.present
         replica_counts.subtract(old.primaries + old.secondaries)
@@ -60,11 +60,11 @@ def place(
             members.keys() - primaries, demand.secondaries, old.secondaries, old.primaries
         )
         replica_counts.update(primaries + secondaries)
-        placed.append(Placement(primaries, secondaries, None if new_voters else old.leader))
+        placements.append(Placement(primaries, secondaries, None if new_voters else old.leader))
     for voter in sorted(new_voters):
-        _rebalance_onto(voter, placed, replica_counts)
-    _choose_leaders(placed)
-    return placed
+        _rebalance_onto(voter, placements, replica_counts)
+    _choose_leaders(placements)
+    return placements
 
 
 def _rebalance_onto(voter: int, placed: list[Placement], counts: Counter[int]) -> None:

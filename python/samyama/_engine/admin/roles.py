@@ -165,8 +165,8 @@ def _check_database(name: str, row: dict[str, str], change: str, cluster: Cluste
         raise StatusError(NOT_FOUND, f"{failed}: Database does not exist.")
     is_access, is_for_transactions = row["action"] in _WITH_ACCESS, row["segment"] == "USER"
     if cluster.is_composite(name) and not (is_access or is_for_transactions):
-        why = "It is a composite database, which has no data. Name its constituents."
-        raise StatusError(INVALID, f"{failed}: {why}")
+        reason = "It is a composite database, which has no data. Name its constituents."
+        raise StatusError(INVALID, f"{failed}: {reason}")
     if name == SYSTEM_DATABASE and is_access and change == "deny":
         raise StatusError(INVALID, f"{failed}: Every user has access to it. Suspend the user.")
 

@@ -109,14 +109,14 @@ def define_user(
         changes |= {"id": str(uuid4()), "passwordChangeRequired": True, "suspended": False}
     elif before and is_suspended:
         changes |= _ending_sessions(before)
-    given = {
+    fields = {
         "password": password,
         "passwordChangeRequired": must_change_password,
         "suspended": is_suspended,
         "home": home_database and home_database.lower(),
     }
     _update(
-        context, name, changes | {key: value for key, value in given.items() if value is not None}
+        context, name, changes | {key: value for key, value in fields.items() if value is not None}
     )
     # Neo4j counts a replacement as a deletion and a creation.
     return 1 + is_replaced
@@ -128,8 +128,8 @@ def set_own_password(context: Context, *, old_password: Any, password: Any) -> i
     name = current_user(context) or ""
     failed = f"User '{name}' failed to alter their own password"
     if not (user := find_user(context, name)):
-        why = "Only a user who is logged in with a password can do this."
-        raise StatusError((codes.ARGUMENT_ERROR, "51N2A"), f"{failed}: {why}")
+        reason = "Only a user who is logged in with a password can do this."
+        raise StatusError((codes.ARGUMENT_ERROR, "51N2A"), f"{failed}: {reason}")
     if user["password"] != old_password:
         raise StatusError(
             (codes.ARGUMENT_ERROR, "42NFF"), f"{failed}: Invalid principal or credentials."

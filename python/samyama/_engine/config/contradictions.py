@@ -20,7 +20,7 @@ CLUSTER_ID_DIGITS = 32
 
 
 def contradictions(settings: Settings) -> Iterator[str]:
-    """Yield a sentence for each violated rule, with the key and what would be right.
+    """Yield a sentence for each violated rule, with the key and the expected value.
 
     If this yields nothing, the engine accepts the settings.
     """
@@ -71,20 +71,20 @@ def _tokens(settings: Settings) -> Iterator[str]:
 
 def _exposed(settings: Settings) -> Iterator[str]:
     """Check that a node reachable from other machines uses authentication and encryption."""
-    dangers = []
+    risks = []
     if settings.security.authentication == "off":
-        dangers.append(
+        risks.append(
             "security.authentication is off, so everyone could read and change the database"
         )
     if not settings.tls.certificate_file or settings.tls.clients == "off":
-        dangers.append(
+        risks.append(
             "there is no TLS (tls.certificate_file), so passwords and data could be intercepted"
         )
     for name in ("bolt", "http"):
         address = getattr(settings.listen, name)
-        if dangers and not _is_loopback(address) and not settings.listen.insecure:
+        if risks and not _is_loopback(address) and not settings.listen.insecure:
             yield (
-                f"listen.{name} = {address}: other machines can reach this address, and {', and '.join(dangers)};"
+                f"listen.{name} = {address}: other machines can reach this address, and {', and '.join(risks)};"
                 " set listen.insecure = true to allow this"
             )
 
@@ -133,9 +133,9 @@ def _addresses(settings: Settings) -> Iterator[str]:
     listen, advertise, cluster = settings.listen, settings.advertise, settings.cluster
     named = [(f"listen.{kind}", getattr(listen, kind)) for kind in ("bolt", "peer", "http")]
     # Port 0 means any free port, so several listeners may have it.
-    taken: dict[str, str] = {}
+    in_use: dict[str, str] = {}
     for name, address in named:
-        other = taken.setdefault(address, name)
+        other = in_use.setdefault(address, name)
         if other != name and _port(address) != 0:
             yield f"{name} = {address}: already used by {other}"
     named += [(f"advertise.{kind}", getattr(advertise, kind)) for kind in ("bolt", "peer", "http")]
@@ -165,9 +165,9 @@ def _cluster(settings: Settings) -> Iterator[str]:
         yield (f"cluster.members: {len(ids)} members; a cluster has 1, 3, 5 or 7")
     for kind in ("peer", "bolt", "http"):
         addresses = [getattr(member, kind) for member in cluster.members]
-        twice = next((a for a in addresses if a and addresses.count(a) > 1), None)
-        if twice is not None:
-            yield f"cluster.members: two members have the {kind} address {twice}"
+        duplicate = next((a for a in addresses if a and addresses.count(a) > 1), None)
+        if duplicate is not None:
+            yield f"cluster.members: two members have the {kind} address {duplicate}"
     if settings.node.id not in ids:
         yield (
             f"cluster.members: this node's id {settings.node.id} (node.id) is not in the list;"
@@ -188,10 +188,10 @@ def _is_origin(origin: str) -> bool:
 def _is_web(address: str) -> bool:
     try:
         url = urlsplit(address)
-        is_one = url.scheme in ("http", "https") and bool(url.hostname) and url.port != 0
+        is_valid = url.scheme in ("http", "https") and bool(url.hostname) and url.port != 0
     except ValueError:
         return False
-    return is_one and url.username is None and not url.query and not url.fragment
+    return is_valid and url.username is None and not url.query and not url.fragment
 
 
 def _is_loopback(address: str) -> bool:

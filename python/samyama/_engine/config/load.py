@@ -28,7 +28,7 @@ Layer = dict[str, dict[str, Any]]
 
 
 class ConfigError(Exception):
-    """The configuration is wrong; the message names the key, where it was set, and what would be right."""
+    """The configuration is wrong; the message names the key, where it was set, and the expected value."""
 
 
 class Loaded(msgspec.Struct, frozen=True):
@@ -173,7 +173,7 @@ def _explain(message: str, origins: dict[str, str]) -> str:
     name = ".".join(path.split("[")[0].split(".")[:2])
     what = message.split(" - at ")[0]
     if found := re.search(r"matching regex '(.*)'$", what):
-        # Say the allowed values in words instead of showing the regular expression.
+        # List the allowed values instead of showing the regular expression.
         allowed = choices(found[1])
         what = f"write {' or '.join(allowed)}" if allowed else "write HOST:PORT"
     return f"{name}: {what} (set by {origins.get(name, 'default')})"

@@ -29,7 +29,7 @@ def _resolved(key: str, value: Any) -> Any:
         case "directory" if value:
             return os.path.realpath(value)
         case "file" if value:
-            # Links stay: certificates and secrets are rotated by giving a link a new target.
+            # Symlinks are not resolved: certificates and secrets are rotated by retargeting them.
             return str(Path(value).absolute())
         case "modules":
             return tuple(os.path.realpath(name) if name.endswith(".py") else name for name in value)

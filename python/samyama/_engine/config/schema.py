@@ -604,7 +604,7 @@ class Oidc(_Section, frozen=True):
 class Settings(_Section, frozen=True):
     """The whole configuration, section by section.
 
-    The sections are classes of ``samyama._engine.config.schema``. The reference of the configuration gives
+    The sections are classes of ``samyama._engine.config.schema``. The configuration reference gives
     the meaning, the unit and the default of each key.
 
     Examples:

@@ -27,11 +27,11 @@ _STREAM = "CALL gds.graph.arrays.stream($name, $labels, $types, $keys, $weight)"
 
 def lend(context: Context, request: ReadProjection) -> ProjectionBuffers:
     """Returns the engine's own memory on the leader. Another member gets a copy, which counts towards its statement."""
-    given = asdict(request)
+    fields = asdict(request)
     if not context.send(IsOnLeader()):
-        return _joined(context.run(_STREAM, **given))
+        return _joined(context.run(_STREAM, **fields))
     # Checks the execute privilege, so that all members behave the same.
-    context.columns(_STREAM, **given)
+    context.columns(_STREAM, **fields)
     return _arrays(Caller(context), request)
 
 
@@ -54,11 +54,11 @@ def stream_arrays(
     )
     for is_property, buffers in ((False, arrays), (True, properties)):
         for key, (item_type, shape, buffer) in buffers.items():
-            about = {"name": key, "isProperty": is_property, "type": item_type, "shape": shape}
+            metadata = {"name": key, "isProperty": is_property, "type": item_type, "shape": shape}
             data = buffer.raw()
             for first in range(0, max(len(data), 1), _PIECE_BYTES):
                 piece = bytes(data[first : first + _PIECE_BYTES])
-                yield about | {"hasStoredIds": are_stored, "bytes": piece}
+                yield metadata | {"hasStoredIds": are_stored, "bytes": piece}
 
 
 def _joined(rows: list[dict[str, Any]]) -> ProjectionBuffers:

@@ -135,12 +135,12 @@ class Caller:
         """Applies the thread limits, and shows the call in ``gds.listProgress``."""
         limits = (keys.concurrency, keys.read_concurrency, self.engine.threads)
         self.engine.threads = min(limit for limit in limits if limit)
-        keys.job_id, own = keys.job_id or str(uuid.uuid4()), object()
+        keys.job_id, token = keys.job_id or str(uuid.uuid4()), object()
         try:
             if keys.log_progress:
-                self._catalog.jobs[own] = Job(
+                self._catalog.jobs[token] = Job(
                     keys.job_id, self._user_id, self.user, task, self.engine.gauge
                 )
             yield
         finally:
-            self._catalog.jobs.pop(own, None)
+            self._catalog.jobs.pop(token, None)

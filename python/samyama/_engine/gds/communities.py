@@ -39,7 +39,7 @@ def _grouped(
         operation = ops.GroupCommunities(communities=ids, size_min=size_min or 0)
         return graph.engine.compute(operation, 72 * ids.count)
 
-    consecutive, _, kept = group() if is_consecutive or size_min else (ids, None, None)
+    consecutive, _, selected = group() if is_consecutive or size_min else (ids, None, None)
 
     def summary() -> dict[str, object]:
         sizes = group()[1]
@@ -50,7 +50,7 @@ def _grouped(
         }
 
     return NodeResult(
-        graph, {"": consecutive if is_consecutive else ids}, kept=kept if size_min else None
+        graph, {"": consecutive if is_consecutive else ids}, kept=selected if size_min else None
     ), summary
 
 

@@ -323,17 +323,22 @@ class _UndirectedKeys(Keys, kw_only=True):
     aggregation: str | dict[Name, str] | None = None
 
     def aggregations(self, source: Relationships) -> tuple[str, ...] | None:
-        given = self.aggregation
-        by_key = given if isinstance(given, dict) else dict.fromkeys(source.properties, given)
+        requested = self.aggregation
+        by_key = (
+            requested
+            if isinstance(requested, dict)
+            else dict.fromkeys(source.properties, requested)
+        )
         chosen(by_key, source.properties, "properties")
         found = [by_key.get(key) or prop.aggregation for key, prop in source.properties.items()]
         words = [
-            choice(word, AGGREGATIONS, "aggregation") for word in found or [str(given or "NONE")]
+            choice(word, AGGREGATIONS, "aggregation")
+            for word in found or [str(requested or "NONE")]
         ]
-        keeps = {word in ("DEFAULT", "NONE") for word in words}
-        if len(keeps) > 1:
+        keeps_parallel = {word in ("DEFAULT", "NONE") for word in words}
+        if len(keeps_parallel) > 1:
             raise ProcedureError("either all properties need an aggregation, or none")
-        return None if keeps.pop() else tuple(words[: len(found)])
+        return None if keeps_parallel.pop() else tuple(words[: len(found)])
 
 
 @gds(

@@ -86,7 +86,7 @@ def _read(kind: type[Algorithm], mode: str, given: Map) -> list[Any]:
 def _run(
     kind: type[Algorithm], mode: str, caller: Caller, graph: object, given: Map
 ) -> Iterator[Map]:
-    stopwatch, (algorithm, own, selection, job) = Stopwatch(), _read(kind, mode, given)
+    stopwatch, (algorithm, mode_keys, selection, job) = Stopwatch(), _read(kind, mode, given)
     if mode == "mutate" and not isinstance(graph, str):
         raise ProcedureError("mutate mode requires a named projection")
     with caller.job(kind.NAME, job):
@@ -102,12 +102,12 @@ def _run(
                 "postProcessingMillis": stopwatch.lap_ms(),
             }
         if mode in ("mutate", "write"):
-            count = result.mutate(own) if mode == "mutate" else result.write(own)
+            count = result.mutate(mode_keys) if mode == "mutate" else result.write(mode_keys)
             row |= {kind.RESULT.COUNT: count, f"{mode}Millis": stopwatch.lap_ms()}
     if mode == "stream":
         result.stream()
     else:
-        yield row | {"configuration": as_map(algorithm, own, selection, job)}
+        yield row | {"configuration": as_map(algorithm, mode_keys, selection, job)}
 
 
 def _estimate(
@@ -135,12 +135,12 @@ def _columns(kind: type[Algorithm], mode: str) -> str:
 
 
 def procedures_of(kind: type[Algorithm]) -> Iterator[GdsProcedure]:
-    about = " ".join(inspect.cleandoc(kind.__doc__ or "").split())
+    description = " ".join(inspect.cleandoc(kind.__doc__ or "").split())
     for mode in ("stream", "stats", *mode_keys(kind)):
         name = f"gds.{kind.NAME}.{mode}"
         yield declare(
             f"{name}(graphName :: ANY, configuration = {{}} :: MAP) :: ({_columns(kind, mode)})",
-            f"{about} {_PURPOSES[mode]}",
+            f"{description} {_PURPOSES[mode]}",
             partial(_run, kind, mode),
             writes=mode == "write",
         )

@@ -126,14 +126,16 @@ def _aggregations(name: str, keys: _TypeKeys) -> tuple[str, ...] | None:
         if mapping.property == "*" and mapping.aggregation != "COUNT":
             raise ProcedureError("the property `*` can only have the aggregation COUNT")
     found = tuple(mapping.aggregation for mapping in keys.properties.values())
-    keeps = {aggregation in ("DEFAULT", "NONE") for aggregation in found or [keys.aggregation]}
-    if len(keeps) > 1:
+    keeps_parallel = {
+        aggregation in ("DEFAULT", "NONE") for aggregation in found or [keys.aggregation]
+    }
+    if len(keeps_parallel) > 1:
         raise ProcedureError(f"either all properties of `{name}` need an aggregation, or none")
     if not found and keys.aggregation in ("SUM", "MIN", "MAX", "COUNT"):
         raise ProcedureError(
             f"the aggregation {keys.aggregation} of `{name}` needs a property; SINGLE does not"
         )
-    return None if keeps.pop() else found
+    return None if keeps_parallel.pop() else found
 
 
 class NativeProjection:
@@ -204,7 +206,7 @@ class NativeProjection:
     def _check_names(self) -> None:
         """A misspelled name would silently make an empty projection."""
         entries: list[_LabelKeys | _TypeKeys] = [*self._labels.values(), *self._types.values()]
-        for procedure, what, wanted in (
+        for procedure, what, requested in (
             ("db.labels", "labels", {spec.label for spec in self._labels.values()}),
             (
                 "db.relationshipTypes",
@@ -222,8 +224,8 @@ class NativeProjection:
                 },
             ),
         ):
-            rows = self._engine.context.call(procedure) if wanted - {"*"} else []
-            if missing := wanted - {"*", *(name for row in rows for name in row.values())}:
+            rows = self._engine.context.call(procedure) if requested - {"*"} else []
+            if missing := requested - {"*", *(name for row in rows for name in row.values())}:
                 raise ProcedureError(
                     f"Invalid projection, one or more {what} not found: {sorted(missing)[:10]}"
                 )

@@ -191,11 +191,11 @@ def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, A
             "properties": {
                 key: _type_text(
                     "Float",
-                    own.default,
-                    f"Aggregation.{own.aggregation}",
-                    is_persistent=own.is_persistent,
+                    prop.default,
+                    f"Aggregation.{prop.aggregation}",
+                    is_persistent=prop.is_persistent,
                 )
-                for key, own in rels.properties.items()
+                for key, prop in rels.properties.items()
             },
         }
         for name, rels in projection.relationships.copy().items()
@@ -229,9 +229,9 @@ def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, A
 @gds(f"gds.graph.list(graphName = '' :: STRING) :: (degreeDistribution :: MAP, {_DESCRIBED})")
 def list_graphs(caller: Caller, name: str | None) -> Iterator[Map]:
     """Your projections of this database, and those of the users whose transactions you may terminate."""
-    own, has_schema = caller.find(name or ""), _is_schema_yielded(caller)
+    owned, has_schema = caller.find(name or ""), _is_schema_yielded(caller)
     has_degrees = caller.engine.is_yielded("degreeDistribution")
-    for entry in [own] if own else caller.entries():
+    for entry in [owned] if owned else caller.entries():
         if not name or entry.name == name:
             degrees = None
             if has_degrees and caller.may_read(entry):
@@ -269,8 +269,10 @@ def drop(
     others = [entry for entry in caller.entries() if entry.user == user] if user else []
     entries = []
     for name in names_in(given, "`graphName`"):
-        own = caller.find(name)
-        found = [entry for entry in others if entry.name == name] if user else [own] if own else []
+        owned = caller.find(name)
+        found = (
+            [entry for entry in others if entry.name == name] if user else [owned] if owned else []
+        )
         if not found and must_exist is not False:
             raise caller.missing(name)
         entries += found

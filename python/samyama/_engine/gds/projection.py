@@ -153,13 +153,13 @@ class Subgraph:
 
     def topology(self, weight_key: str | None = None) -> tuple[Array, Array | None]:
         """Returns the operand ``graph``. It is a copy unless it has all nodes and one type."""
-        if lacking := [
+        if missing := [
             name
             for name, rels in self.types.items()
             if weight_key and weight_key not in rels.properties
         ]:
             raise ProcedureError(
-                f"Relationship weight property `{weight_key}` not found in relationship types {lacking[:10]}"
+                f"Relationship weight property `{weight_key}` not found in relationship types {missing[:10]}"
             )
         graphs = tuple(
             (rels.adjacency, rels.properties[weight_key].values if weight_key else None)
@@ -185,9 +185,9 @@ class Subgraph:
         """Returns a property that all labels must have. With ``type_names``, it must have one of these types."""
         found = self.projection.node_properties.get(key)
         if found is None or not self.labels <= found.labels:
-            lacking = sorted(self.labels - (found.labels if found else frozenset()))
+            missing = sorted(self.labels - (found.labels if found else frozenset()))
             raise ProcedureError(
-                f"Node property `{key}` not found for the labels {lacking[:10]} of the projection"
+                f"Node property `{key}` not found for the labels {missing[:10]} of the projection"
             )
         if type_names and found.values.type_name not in type_names:
             raise ProcedureError(
@@ -197,10 +197,12 @@ class Subgraph:
 
     def find(self, ids: Iterable[int], what: str) -> tuple[int, ...]:
         """Returns the positions of nodes."""
-        wanted = tuple(ids)
-        positions = self.engine.compute(ops.FindPositions(ids=self.ids, wanted=wanted), 0)
+        requested = tuple(ids)
+        positions = self.engine.compute(ops.FindPositions(ids=self.ids, wanted=requested), 0)
         if missing := [
-            node_id for node_id, position in zip(wanted, positions, strict=True) if position is None
+            node_id
+            for node_id, position in zip(requested, positions, strict=True)
+            if position is None
         ]:
             raise ProcedureError(
                 f"{what} nodes do not exist in the in-memory graph: {missing[:10]}"

@@ -19,7 +19,7 @@ class Query(NamedTuple):
 
 
 class Panel(NamedTuple):
-    """One diagram. ``unit`` is the name that Grafana has for the unit."""
+    """One panel. ``unit`` is a Grafana unit name."""
 
     row: str
     title: str
@@ -228,21 +228,21 @@ def render_dashboard() -> str:
 
 def _panels(source: dict[str, str]) -> list[dict[str, Any]]:
     """Place the rows below each other, and the panels of a row from left to right."""
-    made: list[dict[str, Any]] = []
+    rendered: list[dict[str, Any]] = []
     row, x, y = "", 0, 0
     for panel in PANELS:
         if panel.row != row:
             y += HEIGHT if x else 0
             row, x = panel.row, 0
             grid = {"h": 1, "w": COLUMNS, "x": 0, "y": y}
-            made.append({"id": len(made) + 1, "type": "row", "title": row, "gridPos": grid})
+            rendered.append({"id": len(rendered) + 1, "type": "row", "title": row, "gridPos": grid})
             y += 1
         elif x + WIDTH > COLUMNS:
             x, y = 0, y + HEIGHT
         grid = {"h": HEIGHT, "w": WIDTH, "x": x, "y": y}
-        made.append(_panel(len(made) + 1, panel, grid, source))
+        rendered.append(_panel(len(rendered) + 1, panel, grid, source))
         x += WIDTH
-    return made
+    return rendered
 
 
 def _panel(

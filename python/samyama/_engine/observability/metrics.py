@@ -7,7 +7,7 @@ from typing import Literal, NamedTuple
 __all__ = ["HELP", "METRICS", "PREFIX", "Metric"]
 
 PREFIX = "samyama_"
-#: How the names of the metrics with the label ``database`` begin.
+#: Name prefixes of the metrics that have a ``database`` label.
 _PER_DATABASE = (
     *("raft_", "database_", "writer_", "commit_", "keys_", "graph_", "plan_"),
     *("history_", "archive_"),

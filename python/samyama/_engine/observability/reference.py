@@ -62,7 +62,7 @@ def _row(metric: Metric) -> str:
 
 
 def _readable(summary: str) -> str:
-    """Replace the templates of Prometheus by words.
+    """Replace Prometheus templates with plain text.
 
     >>> _readable("Node {{ $labels.instance }} does not answer.")
     'Node *instance* does not answer.'

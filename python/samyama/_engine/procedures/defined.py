@@ -98,15 +98,15 @@ def table(signature: str, rows: Sequence[Sequence[Any]], description: str = "") 
     cells = [f"[{', '.join(map(constant, row))}]" for row in rows]
     lines = [f"UNWIND [{', '.join(cells)}] AS `row of the table`"]
     tests = [
-        f"(`row of the table`[{place}] = {quoted_name(a.name)}"
-        f" OR `row of the table`[{place}] IS NULL AND {quoted_name(a.name)} IS NULL)"
-        for place, a in enumerate(arguments)
+        f"(`row of the table`[{index}] = {quoted_name(a.name)}"
+        f" OR `row of the table`[{index}] IS NULL AND {quoted_name(a.name)} IS NULL)"
+        for index, a in enumerate(arguments)
     ]
     if tests:
         lines += ["WITH * WHERE " + " AND ".join(tests)]
     found = [
-        f"`row of the table`[{len(arguments) + place}] AS {quoted_name(column.name)}"
-        for place, column in enumerate(columns)
+        f"`row of the table`[{len(arguments) + index}] AS {quoted_name(column.name)}"
+        for index, column in enumerate(columns)
     ]
     lines.append("RETURN " + ", ".join(found) if found else "FINISH")
     return Definition(signature, "\n".join(lines), description)
@@ -171,13 +171,19 @@ def encode(definitions: Iterable[Definition], hosted: Sequence[Procedure] = ()) 
     Raises: ValueError: a signature, a mode or a body is invalid, or a name is taken; the message says where.
     """
     bodies = [(procedure_of(definition), definition.body) for definition in definitions]
-    own, encoded, names = [*hosted, *(procedure for procedure, _ in bodies)], [], set[str]()
-    for procedure in own:
+    user_defined, encoded, names = (
+        [*hosted, *(procedure for procedure, _ in bodies)],
+        [],
+        set[str](),
+    )
+    for procedure in user_defined:
         if procedure.name.lower() in names or built_in().find(procedure.name):
             raise ValueError(f"there is already a procedure with the name `{procedure.name}`")
         names.add(procedure.name.lower())
     for procedure, body in bodies:
-        others = Registry([*built_in().all(), *(other for other in own if other is not procedure)])
+        others = Registry(
+            [*built_in().all(), *(other for other in user_defined if other is not procedure)]
+        )
         try:
             encoded.append({"declaration": procedure, "query": _query(procedure, body, others)})
         except CypherError as error:

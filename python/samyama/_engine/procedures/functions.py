@@ -30,8 +30,12 @@ class PythonFunction:
     def rows(self, _: ProcedureContext, calls: Sequence[Any]) -> Iterator[tuple[object, ...]]:
         """Takes a list of arguments for each row, and yields the result of each."""
         rows = [self._without_nulls(call) for call in calls]
-        wanted = [row for row in rows if row is not None]
-        results = self._vector(wanted) if self.is_vectorized else starmap(self.function, wanted)
+        non_null_rows = [row for row in rows if row is not None]
+        results = (
+            self._vector(non_null_rows)
+            if self.is_vectorized
+            else starmap(self.function, non_null_rows)
+        )
         return ((None if row is None else next(results),) for row in rows)
 
     def _vector(self, rows: list[list[object]]) -> Iterator[object]:

@@ -128,7 +128,7 @@ def send_rows(rows: Rows, send: Send) -> Yield:
 
 
 def described(error: BaseException) -> str:
-    """Returns the message for a client. For an unexpected error, it names the line that has raised it."""
+    """Returns the message for a client. For an unexpected error, it names the line that raised it."""
     if isinstance(error, ProcedureError):
         return _printable(str(error))
     *_, (frame, line) = traceback.walk_tb(error.__traceback__)

@@ -138,7 +138,7 @@ def add_member(members: Members, new: str, instead_of: int | None = None) -> Nod
 
 
 def remove_member(members: Members, id: int) -> None:
-    """Remove a member. If it leads, it hands leadership over first.
+    """Remove a member. If it leads, it transfers leadership first.
 
     Raises:
         Rejected: there is no such member, or the remaining ones would not be a majority.
@@ -230,14 +230,14 @@ def _wait_until_placed(members: Members, id: int, state: str) -> None:
         for database in by_database(survey):
             if database.is_stopped:
                 continue
-            is_wanted = id in database.primaries + database.secondaries
-            if database.leader is None and is_wanted:
+            is_assigned = id in database.primaries + database.secondaries
+            if database.leader is None and is_assigned:
                 raise Unavailable(f"the database {database.name} has no leader")
-            if database.is_moving or is_wanted != any(
+            if database.is_moving or is_assigned != any(
                 member.id == id for member in database.members
             ):
                 raise Unavailable(f"the database {database.name} is still being moved")
-            if is_wanted and id in survey.addresses and id not in database.replicas:
+            if is_assigned and id in survey.addresses and id not in database.replicas:
                 raise Unavailable(f"node {id} does not serve the database {database.name}")
 
     members.wait_for(

@@ -58,8 +58,8 @@ class DatabaseSurvey(msgspec.Struct, frozen=True, kw_only=True):
     def members(self) -> list[Follower]:
         """The members according to :attr:`newest`, or the intended ones if no replica is serving."""
         newest = self.newest
-        wanted = [*self.primaries, *self.secondaries]
-        assumed = [Follower(id=id, voter=id in self.primaries) for id in wanted]
+        assigned = [*self.primaries, *self.secondaries]
+        assumed = [Follower(id=id, voter=id in self.primaries) for id in assigned]
         return newest.members if newest is not None and newest.members else assumed
 
     @property

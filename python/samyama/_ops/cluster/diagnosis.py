@@ -238,8 +238,8 @@ def _replicas(database: DatabaseSurvey, responding: set[int]) -> Iterator[Findin
     if leader is None:
         return
     members = {member.id: member for member in database.members}
-    wanted = [*database.primaries, *database.secondaries]
-    for node in sorted((members.keys() | wanted) & responding - database.quarantined.keys()):
+    assigned = [*database.primaries, *database.secondaries]
+    for node in sorted((members.keys() | assigned) & responding - database.quarantined.keys()):
         replica, member = database.replicas.get(node), members.get(node)
         if replica is None or member is None:
             what = "does not serve it yet"

@@ -113,9 +113,9 @@ class Seeder:
 
     def _check_not_lost(self, name: str, statuses: dict[Member, NodeStatus | None]) -> None:
         """A receiver that has lost its seed opens an empty replica, as the others do."""
-        own = statuses[self._receiver]
-        is_empty = own is not None and any(
-            entry.name == name and entry.is_empty for entry in own.listed
+        receiver_status = statuses[self._receiver]
+        is_empty = receiver_status is not None and any(
+            entry.name == name and entry.is_empty for entry in receiver_status.listed
         )
         if is_empty and all(
             status is None or status.about(name).role == "none" for status in statuses.values()

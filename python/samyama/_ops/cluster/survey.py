@@ -113,8 +113,8 @@ def _deduplicate(responses: list[NodeResponse]) -> list[NodeResponse]:
         status = response.status
         key = response.http if status is None else (status.cluster_id, status.id)
         if status is not None and key in found:
-            own = status.own_member
-            if own is None or own.http != response.http.removeprefix(HTTPS):
+            self_member = status.own_member
+            if self_member is None or self_member.http != response.http.removeprefix(HTTPS):
                 continue
         found[key] = response
     return list(found.values())

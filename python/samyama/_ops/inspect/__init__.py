@@ -12,8 +12,8 @@ Its modules, from bytes to the whole directory:
 - ``cursor``, ``checksum`` and ``damage``: reading bytes, CRC32C, and the exception for corrupt data.
 - ``values``, ``schema`` and ``effects``: property values, indexes and constraints, and changes to a graph.
 - ``records`` and ``log``: the records of the Raft log, and all its segments together.
-- ``entry``, ``parts`` and ``keys``: what log entries contain, and which forward and idempotency keys
-  are remembered.
+- ``entry``, ``parts`` and ``keys``: what log entries contain, and which forwarding and idempotency
+  keys are retained.
 - ``graph`` and ``fingerprint``: a graph in memory that effects change, and its fingerprint.
 - ``snapshot`` and ``identity``: the other files of the directory.
 - ``directory``: checks a whole directory, or rebuilds the graph of a database from snapshot and log.

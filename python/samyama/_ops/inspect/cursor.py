@@ -39,9 +39,9 @@ class Cursor:
     def take(self, count: int) -> bytes:
         if count > self.left:
             raise self.damage(f"truncated: expected {count} bytes, found {self.left}")
-        taken = self._data[self.at : self.at + count]
+        chunk = self._data[self.at : self.at + count]
         self.at += count
-        return taken
+        return chunk
 
     def u8(self) -> int:
         if self.at >= len(self._data):

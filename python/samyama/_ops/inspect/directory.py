@@ -34,7 +34,7 @@ class Replay:
     index: int | None
     #: Entries that had no effect, because the fence rejected them or the parts before them are missing.
     fenced: list[int] = field(default_factory=list)
-    #: The keys of transactions that are still remembered.
+    #: The keys of transactions that are still retained.
     keys: KeyTable = field(default_factory=KeyTable)
     #: The parts of an entry whose last part has not been read yet.
     parts: Collector = field(default_factory=Collector)
@@ -250,7 +250,7 @@ def replay(
         log: The log of the directory, if it was read already.
 
     Raises:
-        Damage: a file that is needed is damaged.
+        Damage: a required file is corrupt.
         ValueError: the log does not have ``at``, the snapshot is newer, or there is no ``neo4j``.
     """
     directory = Path(directory)

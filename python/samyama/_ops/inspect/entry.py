@@ -132,7 +132,7 @@ def read_body(
     cursor = Cursor(body, file, offset)
     transactions = tuple(_read_transaction(cursor, header.first + n) for n in range(header.count))
     cursor.expect_end("the last transaction")
-    if not header.has_keys and any(each.keyed for each in transactions):
+    if not header.has_keys and any(transaction.keyed for transaction in transactions):
         raise cursor.damage("a transaction has keys, but its entry declares none")
     return transactions
 

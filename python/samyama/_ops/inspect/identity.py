@@ -66,7 +66,7 @@ def read_identity(directory: Path) -> Identity:
 
 
 def read_peers(directory: Path) -> dict[int, int]:
-    """Return the peers that the node has met, as node ids with their incarnations. Empty if it has met none."""
+    """Return the node's known peers, as node ids with their incarnations. May be empty."""
     file = directory / "PEERS"
     if not file.exists():
         return {}

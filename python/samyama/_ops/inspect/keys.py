@@ -1,4 +1,4 @@
-"""Reads the forward and idempotency keys of transactions, and the table of the keys that nodes retain.
+"""Reads the forwarding and idempotency keys of transactions, and the table of the keys that nodes retain.
 
 ``docs/format/entry.md`` describes keys in entries, and ``docs/format/snapshot_state.md`` the table.
 
@@ -103,7 +103,7 @@ class Forwarding:
         if sequence <= self.resolved_below:
             return
         self.resolved_below = sequence
-        for resolved in [each for each in self.entries if each < sequence]:
+        for resolved in [key for key in self.entries if key < sequence]:
             self.bytes -= KEY_BYTES + len(self.entries.pop(resolved).results)
 
 

@@ -81,7 +81,7 @@ class Segment:
 
 @dataclass(slots=True)
 class Log:
-    """The content of a log directory. If a record or a header is damaged, this holds everything before it.
+    """The content of a log directory. If a record or a header is corrupt, this holds everything before it.
 
     All Raft groups of a node share its log.
     """
@@ -113,7 +113,7 @@ def read_log(
             segment says.
         progress: Called with the number of bytes read so far and the total.
 
-    Does not raise an exception for damage: the result describes it, and holds everything that was
+    Does not raise on corruption: the result describes it, and holds everything that was
     read before it.
     """
     return _LogReader(Path(directory), owner, progress).read()

@@ -170,7 +170,7 @@ Value = Entry | Vote | LogId | State | None
 
 
 def read_head(data: bytes, at: int, seed: int) -> Head | None:
-    """Read the head of a record. Returns None if its checksum is wrong."""
+    """Read a record header. Returns None if its checksum is wrong."""
     raw = data[at : at + HEAD_BYTES]
     if len(raw) < HEAD_BYTES or not any(raw):
         return None
@@ -191,7 +191,7 @@ def read_head(data: bytes, at: int, seed: int) -> Head | None:
 def read_record(
     data: bytes, at: int, head: Head, seed: int, file: str, segment: int
 ) -> Record | None:
-    """Read the rest of a record after its head. Returns None if payload, padding, kind or version is wrong."""
+    """Read the rest of a record after its header. Returns None if payload, padding, kind or version is wrong."""
     start = at + HEAD_BYTES
     payload, padding = (
         data[start : start + head.length],

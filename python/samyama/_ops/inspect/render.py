@@ -87,10 +87,12 @@ class _PayloadReader:
         if entry.kind is EntryKind.blank or not entry.payload:
             return None
         proposal = read_proposal(entry.payload, self._file, offset)
-        taken = parts.take(proposal, self._file, offset)
-        if record.group == SYSTEM and not isinstance(taken, PartStatus):
-            taken = tuple(replace(txn, effects=tuple(map(_redact, txn.effects))) for txn in taken)
-        return proposal, taken
+        assembled = parts.take(proposal, self._file, offset)
+        if record.group == SYSTEM and not isinstance(assembled, PartStatus):
+            assembled = tuple(
+                replace(txn, effects=tuple(map(_redact, txn.effects))) for txn in assembled
+            )
+        return proposal, assembled
 
 
 def _redact(effect: Effect) -> Effect:
@@ -202,8 +204,8 @@ def _show_mark(value: Value) -> str:
         case LogId():
             return f"up to {value}"
         case State(checkpoint=state, is_repeated=is_repeated):
-            again = ", its entries follow again" if is_repeated else ""
-            return f"ends with {state.last or 'nothing'}{again}"
+            suffix = ", its entries follow again" if is_repeated else ""
+            return f"ends with {state.last or 'nothing'}{suffix}"
     return ""
 
 
@@ -246,7 +248,7 @@ def _summary(entry: Entry, payload: Payload | None) -> str:
         case None:
             return "blank"
         case Membership(voters=voters):
-            sets = " and ".join("{" + ", ".join(map(str, each)) + "}" for each in voters)
+            sets = " and ".join("{" + ", ".join(map(str, voter_ids)) + "}" for voter_ids in voters)
             return f"members, voters {sets}"
     proposal, transactions = payload
     header = proposal.header

@@ -173,14 +173,14 @@ class GraphFile:
 
     def _take(self, count: int, what: str) -> tuple[int, bytes]:
         offset = self._stream.tell()
-        taken = self._stream.read(count)
-        if len(taken) < count:
-            raise Damage(self.file, offset + len(taken), f"the file ends in {what}")
-        return offset, taken
+        chunk = self._stream.read(count)
+        if len(chunk) < count:
+            raise Damage(self.file, offset + len(chunk), f"the file ends in {what}")
+        return offset, chunk
 
     def _cursor(self, count: int, what: str) -> Cursor:
-        offset, taken = self._take(count, what)
-        return Cursor(taken, self.file, offset)
+        offset, chunk = self._take(count, what)
+        return Cursor(chunk, self.file, offset)
 
     def _read_graph_header(self) -> GraphHeader:
         offset, start = self._take(10, "the graph's magic")
@@ -238,7 +238,7 @@ class GraphFile:
     def scan(self, progress: Progress | None = None) -> Content:
         """Count everything and recompute the fingerprint, without keeping the graph in memory.
 
-        Raises: Damage: the file is damaged, or counts or fingerprint differ from those in the header.
+        Raises: Damage: the file is corrupt, or counts or fingerprint differ from those in the header.
         """
         nodes = relationships = fingerprint = 0
         # Collects tokens, indexes and constraints, of which there are few.
@@ -296,7 +296,7 @@ class GraphFile:
 
 
 class Snapshot(GraphFile):
-    """An open snapshot, which has a head and a state before its graph."""
+    """An open snapshot, which has a header and a state before its graph."""
 
     def _read_prefix(self) -> None:
         self.head = self._read_head()

@@ -4,9 +4,7 @@ The source is only read. ``docs/operations/corruption.md`` says when to use this
 only be salvaged as a standalone node.
 
 - ``scan``: finds every readable record, and which entries of each Raft group are contiguous.
-- ``write``: writes the files of the new directory.
-- ``system``: re-registers databases that ``system`` has lost.
-- ``directory``: decides what each database keeps, and reports what it loses.
+- ``directory``: decides what each database keeps, writes it through the engine, and reports what is lost.
 """
 
 from samyama._ops.salvage.directory import Salvage, SalvagedDatabase, salvage

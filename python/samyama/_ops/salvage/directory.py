@@ -1,4 +1,4 @@
-"""Decides what each database of a damaged directory keeps, and builds the new directory."""
+"""Decides what each database of a corrupt directory keeps, and builds the new directory."""
 
 from __future__ import annotations
 
@@ -110,12 +110,12 @@ def salvage(
     not depend on what is left of ``system``. ``target`` appears only when it is complete.
 
     Args:
-        standalone: Allow salvaging a member of a cluster, damaged or not. The result is a new cluster of one node.
+        standalone: Allow salvaging a member of a cluster, corrupt or not. The result is a new cluster of one node.
         progress: Called with the name of what is being read, how much of it was read, and the total.
 
     Raises:
         Rejected: see its message.
-        Damage: the identity is damaged, or the entries that were saved do not fit the snapshot.
+        Damage: the identity is corrupt, or the entries that were saved do not fit the snapshot.
         OSError: a file cannot be read or written.
     """
     _check(source, target)
@@ -135,8 +135,8 @@ def salvage(
         except Damage as replicas:
             damages.append(str(replicas))
         # No single sign is enough: the log may be unreadable, and a member need not have the file PEERS.
-        knows_others = any(member.id != identity.node for member in _members(kept))
-        is_member = knows_others or not identity.initial_member or (source / "PEERS").exists()
+        has_peers = any(member.id != identity.node for member in _members(kept))
+        is_member = has_peers or not identity.initial_member or (source / "PEERS").exists()
         if is_member and not standalone:
             raise Rejected(
                 f"{source} belongs to a cluster member. It has lost entries and votes, so it cannot rejoin. If "
@@ -185,25 +185,25 @@ def _keep(
     """Find what a group keeps, and add what is wrong with its snapshots to ``damages``."""
     files = snapshot_files(snapshots)
     index_max = max([records.index_max, *(int(file.name.split("-")[1], 16) for file in files)])
-    kept = _RecoveredGroup(records, None, None, [], index_max)
+    recovered = _RecoveredGroup(records, None, None, [], index_max)
     for file in files:
         try:
             with open_snapshot(file) as snapshot:
                 if snapshot.head.cluster != identity.cluster:
                     raise Damage(file, 17, "it belongs to another cluster")
                 snapshot.scan(partial(note, file.name))
-                kept.snapshot, kept.head = file, snapshot.head
+                recovered.snapshot, recovered.head = file, snapshot.head
             break
         except Damage as damage:
             damages.append(str(damage))
-    kept.entries = records.entries_after(kept.base)
+    recovered.entries = records.entries_after(recovered.base)
     if (
         not damages
         and records.is_last_certain
-        and (-1 if kept.last is None else kept.last.index) < index_max
+        and (-1 if recovered.last is None else recovered.last.index) < index_max
     ):
         damages.append(f"{snapshots}: no snapshot covers the entries that the log has purged")
-    return kept
+    return recovered
 
 
 def _repair(
@@ -297,8 +297,8 @@ def _members(kept: dict[int, _RecoveredGroup]) -> list[Member]:
 
 def _sole_voter(kept: dict[int, _RecoveredGroup], node: int) -> bytes:
     """Encode a membership of this node alone, with its last known addresses."""
-    own = [member for member in _members(kept) if member.id == node]
-    addresses = (own[-1].peer, own[-1].bolt, own[-1].http) if own else ("", "", "")
+    matches = [member for member in _members(kept) if member.id == node]
+    addresses = (matches[-1].peer, matches[-1].bolt, matches[-1].http) if matches else ("", "", "")
     return _core.encode_sole_voter(node, *addresses)
 
 
@@ -306,18 +306,22 @@ def _build(
     target: Path, identity: Identity, groups: dict[int, _RecoveredGroup], last_group: int
 ) -> None:
     logs = {}
-    saved = {group: kept for group, kept in groups.items() if kept.last is not None}
+    saved = {group: recovered for group, recovered in groups.items() if recovered.last is not None}
     target.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix=f".{target.name}-", dir=target.parent) as parent:
         directory = Path(parent, "data")
         make_private_directory(directory)
-        for group, kept in saved.items():
-            logs[group] = (kept.next_id(identity.node).leader, kept.base, kept.entries)
-            if kept.snapshot is not None:
-                copy = snapshots_of(directory, group) / kept.snapshot.name
+        for group, recovered in saved.items():
+            logs[group] = (
+                recovered.next_id(identity.node).leader,
+                recovered.base,
+                recovered.entries,
+            )
+            if recovered.snapshot is not None:
+                copy = snapshots_of(directory, group) / recovered.snapshot.name
                 make_private_directory(copy.parent)
                 create_private(copy).close()
-                _core.copy_snapshot(kept.snapshot, copy, identity.cluster)
+                _core.copy_snapshot(recovered.snapshot, copy, identity.cluster)
         _core.write_data_directory(
             directory, identity.cluster, identity.node, identity.incarnation, last_group, logs
         )

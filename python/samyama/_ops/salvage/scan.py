@@ -21,7 +21,7 @@ from samyama._ops.inspect.records import (
 
 __all__ = ["GroupRecords", "scan_log"]
 
-#: Bytes 12 to 15 of a record's head: its kind, the version, the mask, and zero.
+#: Bytes 12 to 15 of a record header: its kind, the version, the mask, and zero.
 _HEAD = re.compile(rb"(?=[\x01-\x08]\x01.\x00)", re.DOTALL)
 _HEAD_PATTERN_OFFSET = 12
 

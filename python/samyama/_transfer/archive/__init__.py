@@ -1,7 +1,7 @@
 """The continuous archive: snapshots and transactions of all databases, in a directory or in S3.
 
 - ``store`` reads and writes objects.
-- ``layout`` names them, and tells from the names what can be restored (``docs/format/archive.md``).
+- ``layout`` names them, and derives from the names what can be restored (``docs/format/archive.md``).
 - ``sources`` asks the members of a cluster for their histories.
 - ``follower`` keeps the archive of one database up to date, and ``archiver`` does so for a cluster.
 - ``replay`` builds the graph of one database at a point in time.

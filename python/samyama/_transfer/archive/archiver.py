@@ -122,14 +122,15 @@ class Archiver:
                 running = self._snapshot
                 self._round(pool)
                 # A snapshot may take long, and is never interrupted. Retrying a failed one does not count as progress.
-                is_midway = running is not None and running is self._snapshot
+                is_in_progress = running is not None and running is self._snapshot
                 is_first_try = running and f"the snapshot of {running[0].name}" not in self.problems
                 if not self.problems or is_first_try:
                     healthy_at = began
-                is_over = until_complete_s is not None and (
-                    self._is_complete() or (began - healthy_at > until_complete_s and not is_midway)
+                is_done = until_complete_s is not None and (
+                    self._is_complete()
+                    or (began - healthy_at > until_complete_s and not is_in_progress)
                 )
-                if is_last or is_over:
+                if is_last or is_done:
                     return self._is_complete()
                 pause_s = began + self._policy.interval_s - time.monotonic()
                 stop.wait(pause_s if self._is_complete() else min(pause_s, 0.1))
@@ -274,17 +275,17 @@ class Archiver:
         system = self._follower(SYSTEM).progress
         # A database is known to be still stopped as long as `system` is known to be unchanged.
         known_us = system.complete_us if system and self._listed_at >= self._system_last else None
-        wanted = []
+        candidates = []
         for database, stopped_us in self._listed.items():
             follower = self._follower(database)
             if stopped_us is None:
-                wanted += [database] * follower.needs_snapshot(self._policy, now_us)
+                candidates += [database] * follower.needs_snapshot(self._policy, now_us)
             elif known_us is not None and not follower.mark_stopped(stopped_us, known_us):
-                wanted.append(database)
+                candidates.append(database)
         if self._snapshot is not None:
             return
         # One database that fails, or always needs one, must not keep the others waiting.
-        for database in sorted(wanted, key=lambda database: self._done_at.get(database, 0)):
+        for database in sorted(candidates, key=lambda database: self._done_at.get(database, 0)):
             pause_s = SNAPSHOT_PAUSE_ROUNDS * self._policy.interval_s
             # A diverged database needs an operator, and each attempt downloads all of it.
             if self._is_due(

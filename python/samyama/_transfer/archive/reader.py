@@ -48,7 +48,7 @@ def _listed(catalog: Catalog) -> dict[str, Database]:
 class Archive:
     """A view of an archive as of construction. An archiver may continue to write to it.
 
-    The constructor and the methods raise BackupDamaged if something is missing or damaged, Rejected if the archive
+    The constructor and the methods raise BackupDamaged if something is missing or corrupt, Rejected if the archive
     never had what is asked for, and OSError if the store fails.
     """
 
@@ -107,7 +107,7 @@ class Archive:
         try:
             state = replay.state_at(until)
         except (Rejected, BackupDamaged):
-            # The runs cannot tell that a database did not change while it was stopped. `system` can.
+            # The runs cannot show that a database did not change while it was stopped. `system` can.
             copies = [
                 snapshot
                 for snapshot in replay.timeline.snapshots
@@ -136,14 +136,14 @@ class Archive:
             raise Rejected(
                 f"there was no database `{name}` at {until}; available: {', '.join(listed)}"
             )
-        wanted = [database for database in listed.values() if name in (None, database.name)]
+        selected = [database for database in listed.values() if name in (None, database.name)]
         if until.time_us is None:
-            self.notes += filter(None, map(self._shortfall, wanted))
+            self.notes += filter(None, map(self._shortfall, selected))
         if name is None:
             # A database that lived only within the lag has no snapshot. The restore reports it as skipped.
-            wanted = [
+            selected = [
                 database
-                for database in wanted
+                for database in selected
                 if database in self._status or self._replay(database).timeline.snapshots
             ]
         stopped_us = {
@@ -153,9 +153,11 @@ class Archive:
         }
         times_us = [
             self._write(database, until, directory, stopped_us.get(database.name))
-            for database in wanted
+            for database in selected
         ]
-        backup = self._finish(directory, wanted, min(filter(None, [time_us, *times_us]), default=0))
+        backup = self._finish(
+            directory, selected, min(filter(None, [time_us, *times_us]), default=0)
+        )
         if name is not None:
             try:
                 with tempfile.TemporaryDirectory() as scratch:
@@ -171,16 +173,16 @@ class Archive:
         time_us = self._write(database, until, directory)
         if until == Until() and self._listing(database, [until], directory):
             self.notes += filter(None, [self._shortfall(database)])
-        then = None
+        target_catalog = None
         # A gap in `system` at that time must not prevent the restore of another database.
         with suppress(BackupDamaged):
-            then = self._listing(database, [Until(time_us=time_us + 1)], directory)
+            target_catalog = self._listing(database, [Until(time_us=time_us + 1)], directory)
         if not self._last_listing(database, directory):
             raise Rejected(
                 f"no archived state of `system` lists `{database.name}`: pass a time to --until"
             )
         backup = self._finish(directory, [database], time_us)
-        backup.other_catalogs = [then] if then else []
+        backup.other_catalogs = [target_catalog] if target_catalog else []
         return backup
 
     def _listing(
@@ -249,7 +251,7 @@ class Archive:
             verification.problems.append(str(damage))
         for database in sorted(self._timelines):
             self._verify_one(self._replay(database), verification)
-        # If `system` is damaged, that is among the problems already.
+        # Corruption in `system` has already been reported.
         with tempfile.TemporaryDirectory() as directory, suppress(BackupDamaged):
             catalog, _ = self._catalog(Until(), Path(directory))
             verification.problems += filter(None, map(self._shortfall, _listed(catalog).values()))

@@ -96,7 +96,7 @@ class Replay:
         self.was_read: set[str] = set()
 
     def state_at(self, until: Until) -> State:
-        """Raises: BackupDamaged: an object is missing or damaged. Rejected: the archive does not cover the target."""
+        """Raises: BackupDamaged: an object is missing or corrupt. Rejected: the archive does not cover the target."""
         snapshots = [
             snapshot
             for snapshot in reversed(self.timeline.snapshots)
@@ -223,7 +223,7 @@ class Replay:
         )
 
     def load(self, snapshot: SnapshotFile) -> State | None:
-        """Return None if the snapshot is damaged."""
+        """Return None if the snapshot is corrupt."""
         name = snapshot.name(self._database)
         self._report(
             f"{self._database.name}: loading the snapshot of transaction {snapshot.number}"
@@ -251,14 +251,14 @@ class Replay:
                 return False
             file, run = found
             later = [position for position in run.positions() if position[0] > state.number]
-            wanted = [
+            included = [
                 (number, time_us) for number, time_us, _ in later if until.includes(number, time_us)
             ]
             too_large = min(
                 (number for number in run.without_effects if number > state.number),
                 default=file.last + 1,
             )
-            if possible := [position for position in wanted if position[0] < too_large]:
+            if possible := [position for position in included if position[0] < too_large]:
                 self._report(
                     f"{self._database.name}: transaction {possible[-1][0]:,} of {self.last():,}"
                 )
@@ -271,7 +271,7 @@ class Replay:
                     self._record_damage(file.name(self._database), str(error))
                     continue
             if len(possible) < len(later):
-                return len(possible) == len(wanted)
+                return len(possible) == len(included)
         return True
 
     def run_with(self, number: int) -> tuple[RunFile, HistoryRun] | None:
@@ -283,7 +283,7 @@ class Replay:
         return None
 
     def read(self, file: RunFile) -> HistoryRun | None:
-        """Return None if the run is damaged, or if an archiver has merged it into another one since the listing."""
+        """Return None if the run is corrupt, or if an archiver has merged it into another one since the listing."""
         self.was_read.add(name := file.name(self._database))
         try:
             content = self._store.read(name)

@@ -57,7 +57,7 @@ _DECODER = msgspec.json.Decoder(_Response)
 
 
 def request_report(member: Member, archived: dict[Database, int]) -> Report:
-    """Tell a member the last archived transaction of each database. Raises: Rejected, Unavailable, Unreachable."""
+    """Send a member the last archived transaction of each database. Raises: Rejected, Unavailable, Unreachable."""
     positions = {str(database): number for database, number in archived.items()}
     try:
         response = _DECODER.decode(member.admin.report_archived(positions, REPORT_TIMEOUT_S))

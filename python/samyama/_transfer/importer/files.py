@@ -106,8 +106,8 @@ def read_batches(path: Path, columns: int, names: list[str] | None) -> Iterator[
             batches = pyarrow.parquet.ParquetFile(stream).iter_batches(BATCH_ROWS)
         else:
             batches = _open_arrow(stream)[1]
-        for whole in batches:
-            batch = whole if names is None else whole.select(names)
+        for record_batch in batches:
+            batch = record_batch if names is None else record_batch.select(names)
             if batch.num_columns != columns:
                 raise BadInput(f"expected {columns} columns, got {batch.num_columns}")
             batch.validate(full=True)
@@ -186,10 +186,10 @@ def read_csv(
 
     def parse(rows: list[str]) -> Any:
         text = io.BytesIO("".join(f"{row}\n" for row in rows).encode())
-        again = pyarrow.csv.ReadOptions(
+        reparse_options = pyarrow.csv.ReadOptions(
             use_threads=False, block_size=2 * BLOCK_BYTES, column_names=names
         )
-        return pyarrow.csv.read_csv(text, again, parsing, converting)
+        return pyarrow.csv.read_csv(text, reparse_options, parsing, converting)
 
     # pyarrow treats an empty field at the end of a file as quoted if the previous field is quoted.
     needs_newline = ending == (dialect.quote + dialect.delimiter).encode()
@@ -228,17 +228,17 @@ def _with_short_rows(
     for batch in batches:
         order: list[int] = []
         padded: list[str] = []
-        taken = 0
-        while ragged_rows and (before := ragged_rows[0][0] - last - 1) <= len(batch) - taken:
+        consumed = 0
+        while ragged_rows and (before := ragged_rows[0][0] - last - 1) <= len(batch) - consumed:
             last, text = ragged_rows.popleft()
-            order += range(taken, taken + before)
-            taken += before
+            order += range(consumed, consumed + before)
+            consumed += before
             if text is not None:
                 order.append(len(batch) + len(padded))
                 padded.append(text)
-        last += len(batch) - taken
+        last += len(batch) - consumed
         if not padded:
             yield batch
             continue
         table = pa.concat_tables([pa.Table.from_batches([batch]), parse(padded)])
-        yield from table.take([*order, *range(taken, len(batch))]).to_batches(BATCH_ROWS)
+        yield from table.take([*order, *range(consumed, len(batch))]).to_batches(BATCH_ROWS)

@@ -27,7 +27,7 @@ def check_quotes(
     opened = f"{q}{inside}(?:{q}{q}{inside})*"
     # A quote that does not begin a field is an ordinary character.
     valid = re.compile(f"(?:[^{q}]++|(?<![{ends}]){q}|{opened}{q}(?=[{ends}]))*".encode())
-    beginning = re.compile(opened.encode())
+    open_quote = re.compile(opened.encode())
     # The first byte of `text` has been checked already. It determines whether a field begins after it.
     text, line, block = b"\n", 1, stream.read(block_bytes).removeprefix(codecs.BOM_UTF8)
     ending = b""
@@ -38,7 +38,7 @@ def check_quotes(
         line += _line_breaks(text[:at]) - _line_breaks(text[:1])
         text = text[at - 1 :]
         if len(text) > 1:
-            after = text[_end(beginning, text, 1) :][:2]
+            after = text[_end(open_quote, text, 1) :][:2]
             if after.startswith((b"\r", b"\n")):
                 reason = "a field has a line break: close its quote, or use --multiline-fields"
                 raise BadInput(f"line {line}: {reason}")

@@ -145,7 +145,10 @@ class _Reader:
             cells, positions = distinct_names(
                 [columns[at] for at in named], fields[named[0]], delimiter, trims=trims
             )
-            names = [group.names + own if group.of_nodes else own or group.names for own in cells]
+            names = [
+                group.names + row_names if group.of_nodes else row_names or group.names
+                for row_names in cells
+            ]
         return Batch(
             group.of_nodes,
             len(rows),

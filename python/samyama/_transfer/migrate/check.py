@@ -61,8 +61,8 @@ def _check_graph(source: Endpoint, progress: Progress) -> list[Finding]:
     """Encode the whole graph as a migration does, and discard the result."""
     bookmark = source.bookmark()
     try:
-        with Path(os.devnull).open("wb") as nowhere:
-            seed = source.encode(nowhere, progress)
+        with Path(os.devnull).open("wb") as devnull:
+            seed = source.encode(devnull, progress)
     except SourceChanged:
         return [
             note("graph", "concurrent writes interrupted the check; stop them before migrating")

@@ -85,7 +85,7 @@ def _logged(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
 
 
 def recent_queries(source: Endpoint) -> tuple[list[tuple[str, str]], list[Finding]]:
-    """Return the queries that Neo4j remembers, each with a description."""
+    """Return Neo4j's recent queries, each with a description."""
     try:
         rows = source.read("CALL db.stats.retrieve('QUERIES') YIELD data RETURN data.query AS text")
     except AuthError:
@@ -95,14 +95,14 @@ def recent_queries(source: Endpoint) -> tuple[list[tuple[str, str]], list[Findin
             note("recent queries", "not available from the source; pass query files instead")
         ]
     texts = sorted({row["text"] for row in rows if "db.stats.retrieve" not in row["text"]})
-    whole = [text for text in texts if len(text) < _RECENT_CHARACTERS_MAX]
-    truncated = len(texts) - len(whole)
+    complete = [text for text in texts if len(text) < _RECENT_CHARACTERS_MAX]
+    truncated = len(texts) - len(complete)
     findings = (
         [note("recent queries", f"{truncated} are truncated and were not checked")]
         if truncated
         else []
     )
-    return [(f"recent query {_excerpt(text)}", text) for text in whole], findings
+    return [(f"recent query {_excerpt(text)}", text) for text in complete], findings
 
 
 def _excerpt(text: str) -> str:
@@ -166,8 +166,8 @@ def _failures_in_strings(statement: ast.Statement, trial: Endpoint) -> Iterator[
 def _file_argument(name: str, arguments: list[ast.Expr]) -> list[ast.Expr]:
     declared = procedure.arguments if (procedure := built_in().find(name)) else ()
     return [
-        given
-        for parameter, given in zip(declared, arguments, strict=False)
+        argument
+        for parameter, argument in zip(declared, arguments, strict=False)
         if parameter.name == "file"
     ]
 

@@ -74,22 +74,26 @@ class RolePlan:
 
 
 def read_scope(source: Endpoint, target: Endpoint, name: str, target_name: str) -> Scope:
-    own = [row for row in source.read_system("SHOW DATABASES") if row["name"] == name]
-    names: set[str | None] = {name, *(alias for row in own for alias in row["aliases"])}
-    names |= {None} if any(row["default"] for row in own) else set()
+    matching = [row for row in source.read_system("SHOW DATABASES") if row["name"] == name]
+    names: set[str | None] = {name, *(alias for row in matching for alias in row["aliases"])}
+    names |= {None} if any(row["default"] for row in matching) else set()
     # A user of an identity provider is not listed, and has no home database of their own.
     homes = {None, *(row["home"] for row in source.read_system("SHOW USERS"))}
-    are_here = [(home and home.lower()) in names for home in homes]
+    is_home = [(home and home.lower()) in names for home in homes]
     target_homes = {row["home"] for row in target.read_system("SHOW USERS")} | {DEFAULT_DATABASE}
-    return Scope(name, target_name, all(are_here), any(are_here), target_name in target_homes)
+    return Scope(name, target_name, all(is_home), any(is_home), target_name in target_homes)
 
 
 def plan_roles(source: Roles, target: Roles, scope: Scope, prefix: str) -> RolePlan:
     """Return the roles to be created, whose names begin with ``prefix``."""
     plan = RolePlan(findings=_check_unsupported(source))
-    before = {role: set(filter(scope.covers, own)) for role, own in source.privileges.items()}
+    before = {
+        role: set(filter(scope.covers, role_privileges))
+        for role, role_privileges in source.privileges.items()
+    }
     after = {
-        role: set(filter(scope.applies_in_target, own)) for role, own in target.privileges.items()
+        role: set(filter(scope.applies_in_target, role_privileges))
+        for role, role_privileges in target.privileges.items()
     }
     public_before, public_after = before.get(PUBLIC, set()), after.get(PUBLIC, set())
     plan.findings += _check_public(set(filter(scope.is_certain, public_before)), public_after)
@@ -125,10 +129,10 @@ def _check_wildcard_roles(target: Roles) -> list[Finding]:
     ]:
         roles = [
             role
-            for role, own in sorted(target.privileges.items())
+            for role, role_privileges in sorted(target.privileges.items())
             if any(
                 privilege.on == "GRAPH" and privilege.graph == graph and not privilege.denied
-                for privilege in own
+                for privilege in role_privileges
             )
         ]
         if roles:

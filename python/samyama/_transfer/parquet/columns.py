@@ -51,7 +51,7 @@ _COORDINATES = {
     "FLOAT": ("double", pa.float64()),
 }
 _EMPTY_LISTS = {"LIST<NOTHING>", "LIST<NULL>"}
-#: Cypher cannot tell the length of a byte array, so this is assumed.
+#: Cypher cannot compute the length of a byte array, so this is assumed.
 _BYTE_ARRAY_BYTES = 4096
 
 

@@ -36,10 +36,10 @@ class ParquetSource:
     def encode(self, spool: IO[bytes], progress: Progress) -> EncodedSeed:
         groups = [self._verify(file, progress) for file in self._manifest.files]
         seed = FileSource(groups, Dialect(), self._rejects).encode(spool, progress)
-        for of, count in (("nodes", seed.nodes), ("relationships", seed.relationships)):
-            if count != (expected := self._manifest.count(of)):
+        for kind, count in (("nodes", seed.nodes), ("relationships", seed.relationships)):
+            if count != (expected := self._manifest.count(kind)):
                 raise BadInput(
-                    f"the manifest lists {expected:,} {of}, but the files have {count:,}"
+                    f"the manifest lists {expected:,} {kind}, but the files have {count:,}"
                 )
         return seed
 

@@ -92,7 +92,7 @@ class Reply:
 
     @property
     def record(self) -> dict[str, Any]:
-        """Samyama's own information about the result: ``_samyama_index``, ``_samyama_term``, and so on."""
+        """Samyama-specific result metadata: ``_samyama_index``, ``_samyama_term``, and so on."""
         for status in self.summary.get("statuses", []):
             if status["gql_status"][:2] in ("00", "02"):
                 return dict(status.get("diagnostic_record", {}))

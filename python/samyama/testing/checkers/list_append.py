@@ -176,11 +176,11 @@ class _Checker:
                 add("G1a", f"{value!r} was not committed", source.number)
         source = self.writer.get((key, values[-1])) if values else None
         if source is not None and source.number != number:
-            whole = self.appends[source.number][key]
-            if values[-1] != whole[-1]:
+            all_appends = self.appends[source.number][key]
+            if values[-1] != all_appends[-1]:
                 add(
                     "G1b",
-                    f"read up to {values[-1]!r}, only part of the atomic appends {whole}",
+                    f"read up to {values[-1]!r}, only part of the atomic appends {all_appends}",
                     source.number,
                 )
         return found
@@ -245,8 +245,8 @@ class _Checker:
         value: list[Any],
         unread: dict[Any, list[int]],
     ) -> None:
-        own = set(self.appends[txn.number].get(key, ()))
-        external = [item for item in value if item not in own]
+        own_appends = set(self.appends[txn.number].get(key, ()))
+        external = [item for item in value if item not in own_appends]
         if external and (key, external[-1]) in self.writer:
             graph.add(self.writer[key, external[-1]].number, txn.number, "wr")
         following = self.orders[key][len(external) : len(external) + 1]
@@ -264,13 +264,13 @@ def _internal(txn: Transaction) -> list[Anomaly]:
             if key in known:
                 known[key] = [*known[key], value]
             continue
-        own = appended[key]
+        own_appends = appended[key]
         if key in known:
             fits = value == known[key]
         else:
-            fits = value[len(value) - len(own) :] == own if own else True
+            fits = value[len(value) - len(own_appends) :] == own_appends if own_appends else True
         if not fits:
-            expected = known.get(key, ["...", *own])
+            expected = known.get(key, ["...", *own_appends])
             return [
                 Anomaly(
                     "internal", f"key {key!r}: expected {expected}, read {value}", (txn.number,)

@@ -153,7 +153,7 @@ class Nemesis:
         ]
         random.Random(0).shuffle(factories)
         first = self._seed * count
-        return [factories[(first + place) % len(factories)]() for place in range(count)]
+        return [factories[(first + offset) % len(factories)]() for offset in range(count)]
 
     def inject(self, fault: Fault, duration_s: float) -> FaultRecord:
         """Apply one fault, wait, and undo it.

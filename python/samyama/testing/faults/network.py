@@ -192,14 +192,14 @@ class Ring(_WireFault):
     def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Wire]:
         ids = _ids(cluster)
         random.shuffle(ids)
-        place = {id: number for number, id in enumerate(ids)}
+        position = {id: number for number, id in enumerate(ids)}
         size = len(ids)
         return [
             (source, target)
             for source, target in cluster.links.wires
-            # Spares and removed nodes have wires too, and no place in the ring.
-            if {source, target} <= place.keys()
-            and (place[source] - place[target]) % size not in (1, size - 1)
+            # Spares and removed nodes have wires too, but are not in the ring.
+            if {source, target} <= position.keys()
+            and (position[source] - position[target]) % size not in (1, size - 1)
         ]
 
 

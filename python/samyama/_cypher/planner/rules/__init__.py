@@ -8,7 +8,7 @@ There are two kinds of rules:
   order of ``REWRITES``. ``improved`` also applies those that work on the whole plan.
 - A *choice* is consulted while a pattern is planned, for example where to begin.
 
-Every rule can be left out by its name. The scripts use this to show the plan without the rule, and
+Every rule can be disabled by name. The scripts use this to show the plan without the rule, and
 tests use it to compare results.
 
 A rule must never change the result of a query.

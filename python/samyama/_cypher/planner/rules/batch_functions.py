@@ -1,6 +1,6 @@
 """Batch the calls of a user-defined function, because each call costs a message to its process.
 
-The call moves out of its expression into an operator of its own, which reads rows ahead.
+The call moves out of its expression into a separate operator, which reads rows ahead.
 
 The rule does not apply where that could call the function for a row that the query does not need:
 

@@ -10,7 +10,7 @@ then.
 
 It does not apply
 
-- if nodes have few such relationships, by the counts of the store,
+- if nodes have few such relationships, according to the count store,
 - if a key, a predicate or another aggregate uses the last relationship or its end node,
 - if a key or an argument is random,
 - if the end node is already bound,
@@ -58,7 +58,7 @@ def apply(aggregation: p.Aggregation, context: Context) -> p.Operator | None:
 
 
 def _fan_out(hop: p.Expand, catalog: Catalog) -> float:
-    """Returns the average number of such relationships of a node, by the counts of the store."""
+    """Returns the average number of such relationships of a node, according to the count store."""
     total = sum(catalog.types.get(name, 0) for name in hop.types)
     return (total if hop.types else catalog.relationships) / max(1, catalog.nodes)
 

@@ -1,4 +1,4 @@
-"""Keep rows without the values that no later operator reads.
+"""Drop values that no later operator reads from buffered rows.
 
 In ``LOAD CSV FROM $url AS line WITH line[0] AS id ORDER BY id ...`` the sort then keeps the ids and not the lines. This
 is correct for slots that occur nowhere but in the operator and below it, because that reads all its input before it

@@ -34,7 +34,7 @@ def access(
             ) and slot not in slots_of(labels):
                 tests = filter(None, (property_test(condition, slot) for condition in known))
                 equal = {key: value for key, operator, value in tests if operator == "="}
-                # The catalogue has only the indexes of labels that the statement names, so one is assumed.
+                # The catalog has only the indexes of labels that the statement names, so one is assumed.
                 cost = _SEEK_COST if equal else scan_cost(catalog.nodes)
                 lookup = partial(
                     p.DynamicLabelNodeLookup,

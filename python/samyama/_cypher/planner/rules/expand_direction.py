@@ -49,7 +49,7 @@ def cost(relationship: Relationship, bound: set[int], estimates: Estimates) -> f
     if left and right:
         return 0.0
     if left or right:
-        # The result is remembered, because it is needed often and does not depend on what else is
+        # The result is cached, because it is needed often and does not depend on what else is
         # bound.
         known = estimates.costs.get((relationship.slot, left))
         if known is None:
@@ -62,8 +62,8 @@ def _hop(relationship: Relationship, from_left: bool, estimates: Estimates) -> f
     start, end = relationship.left, relationship.right
     if not from_left:
         start, end = end, start
-    # The rows that remain decide. Rows that are made and then dropped decide only between equal
-    # costs.
+    # Rank by output rows. Rows that are produced and then filtered only break
+    # ties.
     fan_out = estimates.fan_out(relationship, start)
     return fan_out * estimates.share_at(relationship, end) + 0.01 * fan_out
 
@@ -72,5 +72,5 @@ def orient(relationship: Relationship, bound: set[int]) -> tuple[int, int, str]:
     """Returns the slot where the step begins, the slot where it ends, and the direction in which it is followed."""
     if relationship.left in bound:
         return relationship.left, relationship.right, relationship.direction
-    turned = {"out": "in", "in": "out"}.get(relationship.direction, "both")
-    return relationship.right, relationship.left, turned
+    opposite = {"out": "in", "in": "out"}.get(relationship.direction, "both")
+    return relationship.right, relationship.left, opposite

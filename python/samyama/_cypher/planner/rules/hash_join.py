@@ -1,4 +1,4 @@
-"""Join two parts of a MATCH by hash, if an equality connects them.
+"""Hash-join two parts of a MATCH if an equality connects them.
 
 Without the rule, ``MATCH (a:A), (b:B) WHERE a.x = b.x`` looks at every pair of nodes. With it, each
 part is read once. The same holds for rows from earlier clauses, as in ``UNWIND $rows AS row MATCH
@@ -12,7 +12,7 @@ This is correct because the parts have nothing in common but the equality. The r
 one, so it can be read once and kept in memory. The executor reads it when the left side has returned its first row.
 An earlier clause that writes has finished by then, because an Eager separates the two if they can conflict. A null
 equals nothing, as with ``=``. A MATCH must not use a relationship twice, so the relationships of the two parts are
-compared after the join. If both parts qualify, the one with fewer rows is kept. A part whose key needs a variable of
+compared after the join. If both parts qualify, the smaller one is the build side. A part whose key needs a variable of
 an earlier clause, as in ``a.x = b.x + offset``, cannot be kept, so the pattern begins with it.
 
 The rule does not apply
@@ -54,9 +54,9 @@ __all__ = [
     "wins",
 ]
 
-#: The greatest estimated number of rows to keep where a plan without a join is possible. More would go to disk.
+#: The maximum estimated build-side rows if a plan without a join exists. More would spill to disk.
 ROWS_MAX = 500_000
-#: The cost of a row that is kept and found again, compared with a row that only passes.
+#: The cost of storing and probing a row, relative to streaming it.
 KEPT_COST = 2.0
 #: Larger patterns are not cut, because it takes too long to compare all cuts.
 CUT_RELATIONSHIPS_MAX = 12
@@ -90,9 +90,9 @@ def part_around(
 ) -> Part | None:
     """Returns the part that contains these nodes, or None if it cannot be read on its own."""
     slots, found = set(start), list[Relationship]()
-    grows = True
-    while grows:
-        grows = False
+    changed = True
+    while changed:
+        changed = False
         for relationship in pending:
             if relationship in found or not {relationship.left, relationship.right} & slots:
                 continue
@@ -103,7 +103,7 @@ def part_around(
                 return None
             found.append(relationship)
             slots |= {relationship.left, relationship.right}
-            grows = True
+            changed = True
     return Part([node for node in graph.nodes if node in slots], found)
 
 
@@ -141,13 +141,13 @@ def probing_first(
     # With several equalities, the other order may have a seek or a join of its own.
     if len(joins) != 1:
         return accesses
-    kept, probing = sorted(joins[0], key=lambda slots: bool(slots & bound))
-    if kept & bound or not probing & bound or parts_in(kept) & parts_in(probing):
+    build_slots, probing = sorted(joins[0], key=lambda slots: bool(slots & bound))
+    if build_slots & bound or not probing & bound or parts_in(build_slots) & parts_in(probing):
         return accesses
     return [
         access
         for access in accesses
-        if access.cost <= 1 or not parts_in(access.binds) & parts_in(kept)
+        if access.cost <= 1 or not parts_in(access.binds) & parts_in(build_slots)
     ] or accesses
 
 
@@ -179,9 +179,12 @@ def cut(
     relationships = graph.relationships
     if len(relationships) < 2 or len(accesses) < 2:
         return None
-    whole = min(followed(access, relationships, set(), estimates)[0] for access in accesses)
-    best, found = whole / KEPT_COST, None
-    if whole < ROWS_MIN or part_around({graph.nodes[0]}, graph, relationships, set()) is None:
+    unsplit_cost = min(followed(access, relationships, set(), estimates)[0] for access in accesses)
+    best, found = unsplit_cost / KEPT_COST, None
+    if (
+        unsplit_cost < ROWS_MIN
+        or part_around({graph.nodes[0]}, graph, relationships, set()) is None
+    ):
         return None
     for relationship in relationships:
         for node in (relationship.left, relationship.right):
@@ -204,24 +207,27 @@ def _cost_of_cut(
     near, far = part_around({node}, graph, rest, set()), part_around({other}, graph, rest, set())
     if near is None or far is None or node in far.nodes or not near.relationships:
         return None
-    beyond = [*far.relationships, relationship]
-    if not (can_compare(near.relationships, beyond) and can_compare(beyond, near.relationships)):
+    far_relationships = [*far.relationships, relationship]
+    if not (
+        can_compare(near.relationships, far_relationships)
+        and can_compare(far_relationships, near.relationships)
+    ):
         return None
-    total, kept = 0.0, []
-    for part, walked in ((near, near.relationships), (far, beyond)):
-        ways = [
+    total, side_rows = 0.0, []
+    for part, walked in ((near, near.relationships), (far, far_relationships)):
+        candidates = [
             followed(access, walked, set(), estimates)
             for access in accesses
             if access.binds <= part.slots and access.cost >= 0
         ]
-        if not ways:
+        if not candidates:
             return None
-        cost, rows = min(ways)
+        cost, rows = min(candidates)
         total += cost
-        kept.append(rows)
-    if min(kept) > ROWS_MAX:
+        side_rows.append(rows)
+    if min(side_rows) > ROWS_MAX:
         return None
-    return total + KEPT_COST * sum(kept)
+    return total + KEPT_COST * sum(side_rows)
 
 
 def can_compare(ours: Sequence[Relationship], others: Sequence[Relationship]) -> bool:

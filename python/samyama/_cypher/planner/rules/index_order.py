@@ -15,7 +15,7 @@ The rule does not apply
 - without a LIMIT,
 - if the first key of the order is not the property of the range,
 - to an index on several properties,
-- if the seek runs for several rows, because the order begins anew for each.
+- if the seek runs for several rows, because the order restarts for each.
 """
 
 from __future__ import annotations
@@ -88,9 +88,9 @@ def _ordered(
 ) -> p.Operator | None:
     """Returns the operator with its rows in the order of ``key``, or None if no index gives that order."""
     if isinstance(operator, p.NodeByLabelScan) and isinstance(key, p.Property) and skips_nulls:
-        wanted = ("node", operator.label, [key.key], "range")
+        expected = ("node", operator.label, [key.key], "range")
         if any(
-            (index.entity, index.label, index.keys, index.kind) == wanted
+            (index.entity, index.label, index.keys, index.kind) == expected
             for index in catalog.indexes
         ):
             operator = p.NodeIndexSeek(operator.input, operator.slot, operator.label, [key.key])

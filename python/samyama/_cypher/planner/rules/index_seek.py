@@ -165,8 +165,8 @@ def _access(
     for key in index.keys:
         found = [
             (operator, q, value)
-            for q, own, operator, value in tests
-            if own == key and operator in ("=", "in")
+            for q, test_key, operator, value in tests
+            if test_key == key and operator in ("=", "in")
         ]
         if not found:
             break

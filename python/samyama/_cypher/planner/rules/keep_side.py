@@ -1,4 +1,4 @@
-"""Read a part of a MATCH once and keep its rows, if it does not depend on the rows that it is combined with.
+"""Materialize a part of a MATCH if it does not depend on the rows that it is combined with.
 
 Without the rule, ``MATCH (a:A {x: 1}), (b:B {y: 2})`` searches for the nodes of ``b`` again for each
 ``a``. With it, they are searched for once.
@@ -24,7 +24,7 @@ __all__ = ["wins"]
 
 
 def wins(rows: float, nested: float, right_cost: float, right_rows: float) -> bool:
-    """Returns whether it is cheaper to keep the part. The arguments are those of ``hash_join.wins``."""
+    """Returns whether it is cheaper to materialize the part. The arguments are those of ``hash_join.wins``."""
     if rows < 2 or rows * nested < ROWS_MIN or right_rows > ROWS_MAX:
         return False
     return rows * nested > right_cost + KEPT_COST * right_rows + rows * right_rows

@@ -1,6 +1,6 @@
 """Compute columns only for the rows that ORDER BY ... LIMIT leaves, unless the order needs them.
 
-``MATCH (n:Article) RETURN n.title, n.text ORDER BY n.date LIMIT 20`` fetches twenty texts instead of
+``MATCH (n:Article) RETURN n.title, n.text ORDER BY n.date LIMIT 20`` fetches twenty values instead of
 all. The columns that the order does not use are computed above the sort, and above SKIP.
 
 This is correct because the sort keeps the whole row, so the columns have the same values afterwards.
@@ -38,10 +38,10 @@ def apply(operator: p.Limit | p.Sort, _: Context) -> p.Operator | None:
     while isinstance(at, p.Limit | p.Skip | p.Projection):
         above.append(at)
         at = at.input
-    divided = _divided(at) if isinstance(at, p.Sort) else None
-    if divided is None:
+    split = _divided(at) if isinstance(at, p.Sort) else None
+    if split is None:
         return None
-    below, late = divided
+    below, late = split
     while above and isinstance(above[-1], p.Skip):
         below = msgspec.structs.replace(above.pop(), input=below)
     result: p.Operator = msgspec.structs.replace(late, input=below)
@@ -52,11 +52,11 @@ def apply(operator: p.Limit | p.Sort, _: Context) -> p.Operator | None:
 
 def _divided(sort: p.Sort) -> tuple[p.Operator, p.Projection] | None:
     """Divides the projection below a sort into what stays below it, and what can be computed above it."""
-    made = sort.input
-    if sort.limit is None or not isinstance(made, p.Projection):
+    projection = sort.input
+    if sort.limit is None or not isinstance(projection, p.Projection):
         return None
     needed = slots_read(sort.keys)
-    columns = list(zip(made.slots, made.expressions, strict=True))
+    columns = list(zip(projection.slots, projection.expressions, strict=True))
     late = [
         (slot, expression)
         for slot, expression in columns
@@ -65,7 +65,7 @@ def _divided(sort: p.Sort) -> tuple[p.Operator, p.Projection] | None:
     if not late:
         return None
     early = [column for column in columns if column not in late]
-    source = made.input
+    source = projection.input
     if early:
         source = _projection(source, early)
     return msgspec.structs.replace(sort, input=source), _projection(sort, late)

@@ -68,8 +68,8 @@ def _below(sort: p.Sort) -> p.Operator | None:
     above: list[p.Projection] = []
     at = sort.input
     while isinstance(at, p.Projection):
-        made = dict(zip(at.slots, at.expressions, strict=True))
-        keys = [_substitute_slots(key, made) for key in keys]
+        definitions = dict(zip(at.slots, at.expressions, strict=True))
+        keys = [_substitute_slots(key, definitions) for key in keys]
         above.append(at)
         at = at.input
     if not isinstance(at, p.OptionalApply) or not _cannot_fail(at.right):
@@ -87,14 +87,14 @@ def _substitute_slots(key: p.Expression, made: dict[int, p.Expression]) -> p.Exp
     """Returns a sort key as it was before a projection, by replacing slots with their expressions.
 
     Only slots and properties are replaced. A larger expression that uses the projection's slots
-    stops the rule.
+    disables the rule.
     """
     if isinstance(key, p.Slot):
         return made.get(key.slot, key)
     if isinstance(key, p.Property):
         return p.Property(_substitute_slots(key.entity, made), key.key)
     if slots_read(key) & made.keys():
-        # A random key stops the rule, so the sort stays where it is.
+        # A random key disables the rule, so the sort stays where it is.
         return p.Function("rand", [])
     return key
 

@@ -49,14 +49,14 @@ def parts(
     ``changing`` holds the slots that the scan writes.
     """
     slots: list[int] = []
-    kept: p.Expression = _kept(context, predicate, changing, slots)
-    return kept, slots
+    rewritten: p.Expression = _kept(context, predicate, changing, slots)
+    return rewritten, slots
 
 
 def constants(context: Context, predicate: p.Expression) -> p.Expression:
     """Returns the predicate with slots for those parts that have one value in the whole statement."""
-    kept: p.Expression = _kept(context, predicate, None, [])
-    return kept
+    rewritten: p.Expression = _kept(context, predicate, None, [])
+    return rewritten
 
 
 def _kept(context: Context, expression: Any, changing: set[int] | None, slots: list[int]) -> Any:

@@ -22,7 +22,7 @@ __all__ = ["apply"]
 
 
 def apply(root: p.ProduceResults) -> p.ProduceResults:
-    """Returns the plan of a whole statement with lengths in the place of such paths."""
+    """Returns the plan of a whole statement with lengths instead of such paths."""
     parts = list(parts_of(root))
     lists = {
         node.relationships

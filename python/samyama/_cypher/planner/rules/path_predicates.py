@@ -57,11 +57,11 @@ def guide(
         return Guide(hop=relationship.hop)
     paths = {slot for slot, slots in graph.paths if relationship.slot in slots}
     longer = {slot for slot, slots in graph.paths if len(slots) > 3}
-    own = {*paths, relationship.slot, *relationship.groups.values()}
+    local_slots = {*paths, relationship.slot, *relationship.groups.values()}
     predicates = [
         candidate
-        for candidate in graph.predicates.about(own)
-        if candidate.needs & own and candidate.needs <= bound | own
+        for candidate in graph.predicates.about(local_slots)
+        if candidate.needs & local_slots and candidate.needs <= bound | local_slots
     ]
     if not predicates:
         return Guide(hop=relationship.hop)
@@ -70,13 +70,14 @@ def guide(
     for predicate in predicates:
         match _positive(predicate.expression, context):
             case p.Quantifier(kind="all" | "none", list=p.Slot(slot=slot)) as quantifier if (
-                slot in relationship.groups.values() and not slots_of(quantifier.predicate) & own
+                slot in relationship.groups.values()
+                and not slots_of(quantifier.predicate) & local_slots
             ):
                 found.elements.append((slot, quantifier))
                 graph.predicates.remove(predicate)
             case p.Quantifier() as quantifier:
                 parts = _parts(quantifier.list, relationship.slot, paths, hop)
-                if parts is None or slots_of(quantifier.predicate) & own:
+                if parts is None or slots_of(quantifier.predicate) & local_slots:
                     continue
                 test = p.Quantifier(
                     quantifier.kind, quantifier.slot, p.ListLiteral(parts), quantifier.predicate
@@ -95,7 +96,7 @@ def guide(
                     first = replace(test, list=p.ListLiteral([p.Slot(relationship.left)]))
                     graph.predicates.append(Predicate(first, {relationship.left}))
             case p.Comparison() as comparison:
-                found.longest += _bounds(comparison, relationship.slot, paths, own)
+                found.longest += _bounds(comparison, relationship.slot, paths, local_slots)
     return found
 
 

@@ -10,7 +10,7 @@ no relationship twice, and is within ``max`` if any path is. The operators in be
 repeat rows, because repeated rows only lead to repeated rows.
 
 For a larger ``min``, for a quantified pattern and for ``min(length(p))``, one shortest path to each
-node takes the place of all paths.
+node replaces all paths.
 
 The rule does not apply
 
@@ -44,7 +44,7 @@ _EFFECTS = (p.Create, p.Merge, p.Set, p.Delete, p.Foreach, p.ProcedureCall, p.Ru
 
 def apply(node: p.Distinct | p.Aggregation | p.Subplan, context: Context) -> Any:
     """Returns the new operator, or None if the rule does not apply."""
-    least: list[p.Expression] = []
+    minimized: list[p.Expression] = []
     match node:
         case p.Distinct():
             seen = set(node.slots)
@@ -53,7 +53,7 @@ def apply(node: p.Distinct | p.Aggregation | p.Subplan, context: Context) -> Any
                 a.distinct or a.function in ("min", "max") for a in node.aggregates
             ) or is_volatile([node.keys, node.aggregates]):
                 return None
-            least = [a.arguments[0] for a in node.aggregates if a.function == "min"]
+            minimized = [a.arguments[0] for a in node.aggregates if a.function == "min"]
             seen = slots_read(
                 [node.keys, [a.arguments for a in node.aggregates if a.function != "min"]]
             )
@@ -61,7 +61,7 @@ def apply(node: p.Distinct | p.Aggregation | p.Subplan, context: Context) -> Any
             seen = set()
         case _:
             return None
-    below = _prune(node.input, seen, least, context) if context.has_long_paths else node.input
+    below = _prune(node.input, seen, minimized, context) if context.has_long_paths else node.input
     return None if below is node.input else _with_lengths(replace(node, input=below))
 
 
@@ -91,8 +91,10 @@ def _prune(operator: Any, seen: set[int], least: list[p.Expression], context: Co
         return operator if inputs == operator.inputs else replace(operator, inputs=inputs)
     if not isinstance(operator, (*_THROUGH, p.Apply, p.OptionalApply)):
         return operator
-    own: Any = replace(operator, input=None)
-    if is_volatile(own) or any(isinstance(part, _EFFECTS) for part in parts_of(own)):
+    without_input: Any = replace(operator, input=None)
+    if is_volatile(without_input) or any(
+        isinstance(part, _EFFECTS) for part in parts_of(without_input)
+    ):
         return operator
     if isinstance(operator, p.Projection) and _is_about_paths(operator, seen):
         (slot,), (value,) = operator.slots, operator.expressions
@@ -103,13 +105,13 @@ def _prune(operator: Any, seen: set[int], least: list[p.Expression], context: Co
         if slot not in slots_read(
             [expression for expression in least if expression != p.Slot(slot)]
         ):
-            own, least = None, [*least, value]
+            without_input, least = None, [*least, value]
     if isinstance(operator, p.Apply | p.OptionalApply):
         right = _prune(operator.right, seen, least, context)
         operator = operator if right is operator.right else replace(operator, right=right)
     elif isinstance(operator, p.VarLengthExpand | p.Repeat):
         operator = _searched(operator, seen, least, context) or operator
-    below = _prune(operator.input, seen | slots_read(own), least, context)
+    below = _prune(operator.input, seen | slots_read(without_input), least, context)
     return operator if below is operator.input else replace(operator, input=below)
 
 

@@ -1,7 +1,7 @@
 """Find the node at the far end of a relationship by an index, instead of testing all neighbours.
 
-``MERGE (hub)<-[:LIKES]-(f:Fan {id: i})`` then takes the same time however many fans the hub has. The counts of the
-store only know the mean degree, so the rule prefers the seek whenever it cannot cost much.
+``MERGE (hub)<-[:LIKES]-(f:Fan {id: i})`` then takes the same time however many fans the hub has. The count store
+gives only the mean degree, so the rule prefers the seek whenever it cannot cost much.
 
 The rule does not apply
 

@@ -1,4 +1,4 @@
-"""Choose where a pattern begins, so that the pattern as a whole makes the fewest rows.
+"""Choose where a pattern begins, so that the pattern as a whole produces the fewest rows.
 
 Every start point gives the same result. For each possible start point (a seek, or a scan of a label, a type or
 everything) the following steps are estimated, cheapest first, and the rows of all steps are added up. So a rare label
@@ -41,15 +41,15 @@ def choose(
     single = [access for access in accesses if access.cost <= 1.0]
     if len(single) == 1:
         return single[0]
-    places = single or accesses
+    candidates = single or accesses
     # Each step looks at all relationships that are left, so the work grows with the square of their
     # number.
-    places_max = max(1, LOOKS_MAX // max(1, len(pending)) ** 2)
-    if len(places) > places_max:
-        places = sorted(places, key=lambda access: access.cost)[:places_max]
+    candidates_max = max(1, LOOKS_MAX // max(1, len(pending)) ** 2)
+    if len(candidates) > candidates_max:
+        candidates = sorted(candidates, key=lambda access: access.cost)[:candidates_max]
     part_of = parts(pending, bound)
     best: dict[int, tuple[float, float, Access]] = {}
-    for access in places:
+    for access in candidates:
         cost, rows = followed(access, pending, bound, estimates)
         node = access.relationship.left if access.relationship else min(access.binds)
         part = part_of.get(node, node)

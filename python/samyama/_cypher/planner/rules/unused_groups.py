@@ -31,9 +31,11 @@ def apply(root: p.ProduceResults) -> p.ProduceResults:
         if not isinstance(part, p.Repeat) or unused.isdisjoint(part.groups):
             return part
         pairs = zip(part.groups, part.inner, strict=True)
-        kept = {group: inner for group, inner in pairs if group not in unused}
-        repeat = replace(part, groups=list(kept), inner=list(kept.values()))
-        return repeat if kept or repeat.mode != "trail" else _variable_length(repeat) or repeat
+        used_groups = {group: inner for group, inner in pairs if group not in unused}
+        repeat = replace(part, groups=list(used_groups), inner=list(used_groups.values()))
+        return (
+            repeat if used_groups or repeat.mode != "trail" else _variable_length(repeat) or repeat
+        )
 
     result: p.ProduceResults = transformed(root, without_unused) if unused else root
     return result

@@ -93,7 +93,7 @@ class CurrentUser(Row):
 @procedure("dbms.showCurrentUser", mode="DBMS")
 def show_current_user(context: Context) -> Iterator[CurrentUser]:
     """Who is logged in."""
-    nobody: dict[str, Any] = {"user": "", "roles": [], "passwordChangeRequired": False}
-    (user,) = context.call("show.users", [], ["CURRENT"]) or [nobody]
+    anonymous: dict[str, Any] = {"user": "", "roles": [], "passwordChangeRequired": False}
+    (user,) = context.call("show.users", [], ["CURRENT"]) or [anonymous]
     flags = ["password_change_required"] if user["passwordChangeRequired"] else []
     yield CurrentUser(user["user"], user["roles"], flags)

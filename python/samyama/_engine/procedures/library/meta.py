@@ -149,12 +149,12 @@ def schema(context: Context, config: Map = EMPTY) -> Iterator[MetaSchema]:
         }
 
     for row in survey.rows:
-        about = {"type": row.type, "indexed": row.index, "existence": row.existence}
+        details = {"type": row.type, "indexed": row.index, "existence": row.existence}
         if row.type != "RELATIONSHIP" and row.element_type == "node":
-            nodes[row.label]["properties"][row.property] = about | {"unique": row.unique}
+            nodes[row.label]["properties"][row.property] = details | {"unique": row.unique}
             nodes[row.label]["labels"] = row.other_labels or nodes[row.label]["labels"]
         elif row.type != "RELATIONSHIP":
-            types[row.label]["properties"][row.property] = about | {"array": row.array}
+            types[row.label]["properties"][row.property] = details | {"array": row.array}
         elif row.element_type == "node":
             # APOC gives an outgoing connection the count of the incoming relationships, and the other way round.
             count = survey.degrees[row.label, row.property][1]
@@ -227,18 +227,18 @@ class _GraphFilter(_Sampling):
 def sub_graph(context: Context, config: Map | None) -> Iterator[MetaGraph]:
     """apoc.meta.graph with `includeLabels`, `includeRels`, `excludeLabels` and `excludeRels` in `config`."""
     options = read_options(config, _GraphFilter)
-    [whole] = context.call("db.schema.visualization")
+    [schema] = context.call("db.schema.visualization")
     labels, types = options.labels or options.include_labels, options.rels or options.include_rels
     excluded = {*options.excludes, *options.exclude_labels}
     nodes = [
         node
-        for node in whole["nodes"]
+        for node in schema["nodes"]
         if node["name"] not in excluded and node["name"] in (labels or node.labels)
     ]
     names = {node.element_id: node["name"] for node in nodes}
     patterns = {
         rel: [names.get(rel.start_node.element_id), rel.type, names.get(rel.end_node.element_id)]
-        for rel in whole["relationships"]
+        for rel in schema["relationships"]
         if rel.type not in {*excluded, *options.exclude_rels} and rel.type in (types or [rel.type])
     }
     patterns = {rel: pattern for rel, pattern in patterns.items() if None not in pattern}

@@ -41,7 +41,7 @@ CLEANUP_S_MAX = 10.0
 CLOSING_CALLS_MAX = 16
 #: A larger message counts towards the memory of its statement before the node reads it.
 UNCOUNTED_BYTES_MAX = 256 << 10
-#: A message is read, passed to the unpickler, and made into objects.
+#: A message is read, passed to the unpickler, and deserialized.
 MESSAGE_COPIES = 3
 _BUSY = (codes.NO_THREADS_AVAILABLE, "51N73")
 
@@ -149,8 +149,8 @@ class WorkerPool:
             while (lease := self._free_lease(context.session_id)) is None:
                 context.check()
                 if time.monotonic() > deadline:
-                    why = f"All {self.settings.workers_max} Python workers are in use (procedures.workers_max)."
-                    raise StatusError(_BUSY, f"{why} Consume open results, or try again.")
+                    reason = f"All {self.settings.workers_max} Python workers are in use (procedures.workers_max)."
+                    raise StatusError(_BUSY, f"{reason} Consume open results, or try again.")
                 self._changed.wait(10 * POLL_INTERVAL_S)
             lease.calls.append(context)
             return lease

@@ -56,7 +56,9 @@ def _grants(held: set[tuple[str, str]]) -> list[str]:
 
 def _built_in() -> list[dict[str, Any]]:
     return [
-        {**privilege, "roles": [role]} for role, own in BUILT_IN_ROLES.items() for privilege in own
+        {**privilege, "roles": [role]}
+        for role, role_privileges in BUILT_IN_ROLES.items()
+        for privilege in role_privileges
     ]
 
 
@@ -150,14 +152,14 @@ def nested_composites(catalog: Catalog) -> list[dict[str, Any]]:
 
 def _kept_roles(saved: Catalog, current: Catalog) -> set[str]:
     """Return the roles that the backup lacks, and that a user who stays in the new cluster needs."""
-    staying = (user for name, user in current.users.items() if name not in saved.users)
-    return {role for user in staying for role in user["roles"]} - saved.roles.keys()
+    remaining_users = (user for name, user in current.users.items() if name not in saved.users)
+    return {role for user in remaining_users for role in user["roles"]} - saved.roles.keys()
 
 
 def _wanted(saved: Catalog, current: Catalog) -> set[tuple[str, str]]:
-    kept = _kept_roles(saved, current)
+    retained_roles = _kept_roles(saved, current)
     return _held(saved.privileges) | {
-        grant for grant in _held(current.privileges) if grant[1] in kept
+        grant for grant in _held(current.privileges) if grant[1] in retained_roles
     }
 
 
@@ -177,11 +179,11 @@ def catalog_commands(saved: Catalog, current: Catalog) -> Iterator[Command]:
         yield "CREATE ROLE $role", {"role": role}
     for name, user in saved.users.items():
         yield from _user(user, current.users.get(name))
-    held, wanted = _held(current.privileges), _wanted(saved, current)
+    held, desired = _held(current.privileges), _wanted(saved, current)
     # A DENY to a role of the first user is only safe once the other administrators have their privileges.
-    for grant in sorted(_grants(wanted - held), key=lambda grant: grant.startswith("DENY")):
+    for grant in sorted(_grants(desired - held), key=lambda grant: grant.startswith("DENY")):
         yield grant, {}
-    yield from _revocations(held - wanted)
+    yield from _revocations(held - desired)
     for name in current.users.keys() & saved.users.keys():
         for role in set(current.users[name]["roles"]) - set(saved.users[name]["roles"]):
             yield "REVOKE ROLE $role FROM $user", {"role": role, "user": name}

@@ -60,16 +60,16 @@ def _copy_all(
     for _ in range(ROUNDS_MAX):
         members = list_members(client)
         Download(SYSTEM_DATABASE, 0, system, timeout_s, progress).run(members)
-        wanted = _chosen(Catalog.read(system), names)
+        selected = _chosen(Catalog.read(system), names)
         missing = [
             database
-            for database in wanted.values()
+            for database in selected.values()
             if copied.get(database.name) != (database.group, database.changed_millis)
         ]
         if not missing:
-            for name in {path.stem for path in directory.iterdir()} - {SYSTEM_DATABASE, *wanted}:
+            for name in {path.stem for path in directory.iterdir()} - {SYSTEM_DATABASE, *selected}:
                 graph_path(directory, name).unlink()
-            return list(wanted)
+            return list(selected)
         for database in missing:
             if not {*database.primaries, *database.secondaries} <= {
                 member.id for member in members
@@ -86,8 +86,8 @@ def _copy_all(
 
 def _chosen(catalog: Catalog, names: Sequence[str]) -> dict[str, DatabaseNode]:
     """Return the databases with these names, or all if there are no names."""
-    wanted = {name.lower() for name in names}
-    if unknown := wanted - {SYSTEM_DATABASE, *catalog.standard}:
+    requested = {name.lower() for name in names}
+    if unknown := requested - {SYSTEM_DATABASE, *catalog.standard}:
         raise Rejected(
             f"`{min(unknown)}` is not a standard database;"
             f" expected one of {', '.join([SYSTEM_DATABASE, *catalog.standard])}"
@@ -95,5 +95,5 @@ def _chosen(catalog: Catalog, names: Sequence[str]) -> dict[str, DatabaseNode]:
     return {
         name: database
         for name, database in catalog.standard.items()
-        if name in wanted or not wanted
+        if name in requested or not requested
     }

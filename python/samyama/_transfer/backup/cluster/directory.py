@@ -120,7 +120,7 @@ def _read_manifest(path: Path) -> _Manifest:
 
 
 class BackupDirectory:
-    """A cluster backup on disk. Raises: BackupDamaged: its manifest is missing or damaged."""
+    """A cluster backup on disk. Raises: BackupDamaged: its manifest is missing or corrupt."""
 
     def __init__(self, path: Path) -> None:
         manifest = _read_manifest(path / MANIFEST)

@@ -228,8 +228,8 @@ class Restore:
             self._current_catalog().standard.values(), key=lambda database: database.group or 0
         )
         votes = {member.id: member.is_voter for member in self._seeder.members}
-        placed = place([database.demand() for database in (*by_age, new)], votes, set())[-1]
-        return next(iter(placed.primaries), None)
+        placement = place([database.demand() for database in (*by_age, new)], votes, set())[-1]
+        return next(iter(placement.primaries), None)
 
     def _warn_about_capacity(self, current: Catalog, saved: dict[str, DatabaseNode]) -> None:
         """Warn if the cluster has too few members or too little memory. ``saved`` is keyed by the new names."""
