@@ -9,6 +9,8 @@ import pytest
 from tests.support.command import cluster_command, samyama_command
 
 from samyama._client.admin import Admin
+from samyama._client.login import Login
+from samyama._ops.cluster.change import Members
 from samyama.errors import Rejected, Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -252,3 +254,22 @@ def test_adding_a_node_survives_leader_failure() -> None:
         cluster.wait_converged()
         assert run_query(new, COUNT) == 500
         assert not cluster.panics()
+
+
+def test_a_rejection_by_a_deposed_leader_is_not_final(monkeypatch: pytest.MonkeyPatch) -> None:
+    requested, change_membership = [], Admin.change_membership
+
+    def depose_after_first(admin: Admin, name: str, body: dict[str, object]) -> None:
+        try:
+            change_membership(admin, name, body)
+        except Rejected:
+            requested.append(admin.address)
+            if len(requested) == 1:
+                next(node for node in cluster if node.http == admin.address).kill()
+            raise
+
+    with Cluster(3) as cluster:
+        monkeypatch.setattr(Admin, "change_membership", depose_after_first)
+        with pytest.raises(Rejected, match="not a member"):
+            Members([node.http for node in cluster], Login()).step("promote", {"id": 9})
+    assert len(set(requested)) > 1

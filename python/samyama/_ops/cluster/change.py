@@ -73,11 +73,17 @@ class Members:
 
     def step(self, name: str, body: dict[str, object]) -> None:
         """Apply one membership step. Raises: Rejected, TimeoutError."""
-        self.wait_for(
-            lambda survey, leader: Admin(survey.addresses[leader.id], self.login).change_membership(
-                name, body
-            )
-        )
+
+        def request(survey: Survey, leader: NodeStatus) -> None:
+            try:
+                Admin(survey.addresses[leader.id], self.login).change_membership(name, body)
+            except Rejected as error:
+                # A leader that is losing its quorum cannot reach a new node either, so its verdict is not final.
+                if self.survey()[1].term != leader.term:
+                    raise Unavailable(str(error)) from None
+                raise
+
+        self.wait_for(request)
 
     def has(self, id: int) -> bool:
         """Return whether a node is a member. Raises: TimeoutError."""
