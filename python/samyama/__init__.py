@@ -1,4 +1,4 @@
-"""Samyama: a graph database that stays up, answers correctly and speaks to every Neo4j driver.
+"""Samyama: a highly available graph database for Python that works with every Neo4j driver.
 
 Use :func:`open` for an embedded database, and :func:`connect` (or any Neo4j driver) for a server or a cluster.
 
@@ -15,6 +15,7 @@ from samyama._client.results import EagerResult, Result
 from samyama._client.session import Query, Session, Transaction
 from samyama._client.summary import Counters, Summary
 from samyama._core import version as _version
+from samyama._engine.config import schema as config
 from samyama._engine.config.schema import Settings
 from samyama._engine.procedures.context import ProcedureContext, ProcedureError
 from samyama._engine.procedures.declaration import Row, procedure
@@ -72,6 +73,7 @@ __all__ = [
     "Transaction",
     "Vector",
     "__version__",
+    "config",
     "function",
     "open",
     "procedure",

@@ -23,7 +23,7 @@ This page is generated from `samyama COMMAND --help`. Results go to stdout, and 
 A `URI` defaults to `SAMYAMA_URI`, or `bolt://127.0.0.1:7687`. With `neo4j://`, commands follow the leader.
 The scheme suffix `+s` enables TLS, and `+ssc` skips certificate verification.
 `samyama cluster` takes HTTP addresses instead, which default to
-`SAMYAMA_HTTP` (separated by spaces), or `127.0.0.1:7474`. Except for `bench`, commands that connect to Samyama accept:
+`SAMYAMA_HTTP` (separated by spaces), or `127.0.0.1:7474`. Commands that connect to Samyama accept:
 {login_options}
 ## Exit codes
 

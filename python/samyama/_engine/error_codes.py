@@ -446,7 +446,7 @@ _FAMILIES = {
 def render() -> str:
     """Return the whole reference page as Markdown."""
     parts = [HEAD]
-    for family, codes in groupby(ERROR_CODES, key=lambda code: code.code.split(".")[0]):
+    for family, codes in groupby(sorted(ERROR_CODES), key=lambda code: code.code.split(".")[0]):
         parts.append(
             f"\n## {_FAMILIES[family]}\n\n| code | GQL status | class | meaning | what to do |\n"
             "| --- | --- | --- | --- | --- |\n"

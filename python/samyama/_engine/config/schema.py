@@ -15,8 +15,10 @@ from msgspec import Meta
 __all__ = [
     "Advertise",
     "Cluster",
+    "History",
     "Limits",
     "Listen",
+    "Load",
     "Log",
     "Member",
     "Node",
@@ -604,12 +606,12 @@ class Oidc(_Section, frozen=True):
 class Settings(_Section, frozen=True):
     """The whole configuration, section by section.
 
-    The sections are classes of ``samyama._engine.config.schema``. The configuration reference gives
+    The sections are classes of ``samyama.config``. The configuration reference gives
     the meaning, the unit and the default of each key.
 
     Examples:
-        >>> from samyama._engine.config.schema import Limits
-        >>> settings = samyama.Settings(limits=Limits(query_timeout_ms=120_000))
+        >>> limits = samyama.config.Limits(query_timeout_ms=120_000)
+        >>> settings = samyama.Settings(limits=limits)
         >>> with samyama.open(settings=settings) as db:
         ...     db.execute("RETURN 1").value()
         [1]
