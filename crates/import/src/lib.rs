@@ -38,7 +38,7 @@ pub struct KeyColumn<'a> {
 }
 
 /// The positions of rejected rows, each with the reason.
-pub type Rejected = Vec<(usize, RejectReason)>;
+pub type RejectedRows = Vec<(usize, RejectReason)>;
 
 /// Why a row is not imported. Each variant holds the message. The first two can be skipped by an option.
 pub enum RejectReason {
@@ -69,7 +69,7 @@ impl Encoder {
         }
     }
 
-    pub fn add_nodes(&mut self, rows: &EncodedRows<'_>) -> Rejected {
+    pub fn add_nodes(&mut self, rows: &EncodedRows<'_>) -> RejectedRows {
         let labels: Vec<Vec<_>> =
             rows.names.iter().map(|ids| ids.iter().copied().map(LabelId).collect()).collect();
         let (mut properties, mut keys) = (Vec::new(), Vec::new());
@@ -94,7 +94,7 @@ impl Encoder {
         })
     }
 
-    pub fn add_relationships(&mut self, rows: &EncodedRows<'_>) -> Rejected {
+    pub fn add_relationships(&mut self, rows: &EncodedRows<'_>) -> RejectedRows {
         let found = [0, 1].map(|side| self.find_all(&rows.keys[side], rows.count));
         let mut properties = Vec::new();
         rows.each(|row| {
@@ -148,7 +148,7 @@ fn not_found(column: &Column<'_>, row: usize, subject: &str) -> String {
 }
 
 impl EncodedRows<'_> {
-    fn each(&self, mut add: impl FnMut(usize) -> Result<(), RejectReason>) -> Rejected {
+    fn each(&self, mut add: impl FnMut(usize) -> Result<(), RejectReason>) -> RejectedRows {
         (0..self.count).filter_map(|row| Some((row, add(row).err()?))).collect()
     }
 

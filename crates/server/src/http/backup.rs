@@ -37,7 +37,7 @@ const LAST_ENTRY: &str = "x-samyama-last-entry";
 /// The response header for a running database, in microseconds since the Unix epoch.
 const COMMIT_TIME: &str = "x-samyama-commit-time";
 
-type Rejection = Response<Full<Bytes>>;
+type ErrorResponse = Response<Full<Bytes>>;
 
 enum DatabaseCopy {
     /// With the commit time of its last transaction, in microseconds since 1970.
@@ -49,7 +49,7 @@ pub async fn respond(
     handlers: &Handlers,
     permission: Permission,
     named: &str,
-) -> Result<Response<Download>, Rejection> {
+) -> Result<Response<Download>, ErrorResponse> {
     let slot = slot(handlers)?;
     let copy = find(&handlers.node_context, named).await?;
     let header = match &copy {
@@ -66,7 +66,7 @@ pub async fn respond(
 }
 
 #[expect(clippy::result_large_err, reason = "a rejection is no larger than the response that it replaces")]
-pub(super) fn slot(handlers: &Handlers) -> Result<OwnedSemaphorePermit, Rejection> {
+pub(super) fn slot(handlers: &Handlers) -> Result<OwnedSemaphorePermit, ErrorResponse> {
     Arc::clone(&handlers.downloads)
         .try_acquire_owned()
         .map_err(|_| unavailable("too many backups are in progress on this node"))
@@ -104,7 +104,7 @@ pub(super) fn send(
     Response::new(Download(pieces))
 }
 
-async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, Rejection> {
+async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, ErrorResponse> {
     if !node_context.system().catch_up(CATCH_UP_TIMEOUT).await {
         return Err(unavailable("this node cannot reach the leader of `system`"));
     }
@@ -128,7 +128,7 @@ async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, R
         .ok_or_else(|| error_response(StatusCode::NOT_FOUND, "this node has no replica", None))
 }
 
-async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<DatabaseCopy, Rejection> {
+async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<DatabaseCopy, ErrorResponse> {
     let index = database.read_index().await.map_err(|error| unavailable(&error.to_string()))?;
     let published = database.published();
     if let Some(reason) = node_context.replicas().and_then(|replicas| replicas.quarantined(database.group)) {
@@ -146,7 +146,7 @@ async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<
     ))
 }
 
-fn unavailable(reason: &str) -> Rejection {
+fn unavailable(reason: &str) -> ErrorResponse {
     error_response(StatusCode::SERVICE_UNAVAILABLE, reason, None)
 }
 
