@@ -48,6 +48,7 @@ test-rest: build ## Run the Rust tests, all cluster tests and the linters
 verify: test test-rest ## Run test and test-rest, as CI does
 
 # Compilers run with `nice`, because cluster tests have timeouts.
+rust-test: export RUSTC_WRAPPER := $(CURDIR)/tools/rustc_for_tests.sh
 rust-test: $(VENV)/.demo ## Run the Rust tests
 	@nice cargo test --release --tests --no-run $(CRATES)
 	@cargo test --release --quiet --tests --no-fail-fast $(CRATES)

@@ -28,8 +28,8 @@ class PartialView(Rejected):
     @classmethod
     def of(cls, database: str) -> PartialView:
         return cls(
-            f"the user's privileges hide part of {database}, or did so during this operation. It requires a user who"
-            " may read the whole graph: MATCH {*} on all elements, and no DENY of TRAVERSE, READ or MATCH"
+            f"the user's privileges hide part of {database}, or did so during this operation. It requires"
+            " read access to the whole graph: MATCH {*} on all elements, and no DENY of TRAVERSE, READ or MATCH"
         )
 
 

@@ -195,7 +195,7 @@ def test_only_the_majority_side_can_change_membership() -> None:
             # The step is rejected or has an unknown outcome. It is never reported as successful.
             with pytest.raises((Unavailable, Rejected)) as caught:
                 pending.result()
-            assert "does not respond" in str(caught.value) or "do not respond" in str(caught.value)
+            assert "cannot reach a quorum" in str(caught.value)
         cluster.heal()
         cluster.refresh_members()
         cluster.wait_converged()
