@@ -2,7 +2,7 @@
 #     kubectl create namespace samyama
 #     kubectl apply --namespace samyama --filename deploy/kubernetes.yaml
 # Made by tools/render_chart.py from the chart in deploy/helm/samyama, with its default values.
-# Checksum of the chart: cf61c736d3740efcc4f3a97dadf24a3a3d3def698d142be67cf46744a7ada982
+# Checksum of the chart: 0d7a348c972bfc4778cd40d81155a28f988c2eb07c17527fd1ce279376b6499e
 ---
 # Source: samyama/templates/protection.yaml
 apiVersion: networking.k8s.io/v1
@@ -32,6 +32,7 @@ spec:
       ports:
         - {port: bolt}
         - {port: http}
+
 ---
 # Source: samyama/templates/protection.yaml
 # Allow one eviction at a time, for example during a drain, to preserve the quorum.
@@ -188,6 +189,7 @@ data:
     bolt = "samyama-3.samyama-nodes.samyama.svc.cluster.local:7687"
     peer = "samyama-3.samyama-nodes.samyama.svc.cluster.local:7688"
     http = "samyama-3.samyama-nodes.samyama.svc.cluster.local:7474"
+
 ---
 # Source: samyama/templates/services.yaml
 # The client service routes to any node that can serve linearizable reads. neo4j:// drivers discover the others from it.
@@ -231,6 +233,7 @@ spec:
     - {name: bolt, port: 7687, targetPort: bolt}
     - {name: peer, port: 7688, targetPort: peer}
     - {name: http, port: 7474, targetPort: http}
+
 ---
 # Source: samyama/templates/nodes.yaml
 apiVersion: apps/v1

@@ -330,12 +330,12 @@ def test_values_that_no_property_can_have_are_rejected() -> None:
         (
             "--nodes f.csv --multiline-fields",
             'a\n"x\ny"\n"open\n"z"\n',
-            "f.csv: line 4: unexpected data",
+            "f.csv: line 4: a field continues after its closing quote",
         ),
         (
             "--nodes f.csv --bad-tolerance 9",
             'a,b\r\n1,2\r\n"a"b,3\r\n',
-            "f.csv: line 3: unexpected data",
+            "f.csv: line 3: a field continues after its closing quote",
         ),
         ("--nodes f.csv", 'a\n"a\\"b"\n', "f.csv: line 2: a field continues"),
         ("--nodes f.csv", '"a"b,c\n1,2\n', "f.csv: line 1: invalid quoting"),
