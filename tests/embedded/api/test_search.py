@@ -54,7 +54,7 @@ def test_invalid_options_are_rejected(line: samyama.Database) -> None:
         ({"filters": {}}, "`filters` is unknown"),
         ({"filter": None}, "`filter` is unknown or has an invalid value"),
         ({"candidates": 0}, "a positive Integer"),
-        ({"among": [1]}, "a list of nodes, got Integer"),
+        ({"among": [1]}, "a list of nodes, but contains Integer"),
         ({"filter": {"i": {"in": 1}}}, "operator or operand for `in`"),
     ]:
         with pytest.raises(ClientError, match=words):

@@ -98,7 +98,7 @@ def test_results(db: samyama.Database, query: str, values: list[object]) -> None
         ("CALL user.threads()", "only on the thread of that call"),
         ("RETURN user.integer(true)", "expected INTEGER, got bool"),
         ("RETURN user.inverse('1')", "Type mismatch"),
-        ("UNWIND [1, 'a'] AS x RETURN user.inverse(x)", "takes INTEGER as `number`"),
+        ("UNWIND [1, 'a'] AS x RETURN user.inverse(x)", "expected INTEGER for `number`"),
         ("RETURN user.inverse()", "takes 1 argument"),
         ("RETURN user.invers(1)", "user.inverse"),
         ("CALL user.same(1)", "no procedure"),
