@@ -20,7 +20,7 @@ _INLINE_TESTS = re.compile(r"^#\[cfg\((?:all\()?test\b.*\n(?:#\[.*\n)*mod \w+ \{
 def is_test(path: str) -> bool:
     """Returns whether a Rust file contains only tests.
 
-    >>> is_test("crates/raft/src/log/crash_tests.rs"), is_test("crates/raft/src/log/index.rs")
+    >>> is_test("crates/raft/src/log/crash_tests.rs"), is_test("crates/raft/src/log/group.rs")
     (True, False)
     """
     return path.endswith("tests.rs") or "/tests/" in path or "/examples/" in path

@@ -24,8 +24,8 @@ pub struct ConnectionInfo {
     pub peer: Option<SocketAddr>,
     pub version: (u8, u8),
     /// Whether datetimes are sent with UTC seconds: always from 5.0 on, and in 4.4 only if the client asked
-    /// for it. A backend that passes on the raw records of another node must connect to it with the same
-    /// version and the same value of this field.
+    /// for it. A backend that relays the raw records of another node must connect to it with the same version
+    /// and the same value of this field.
     pub utc_datetimes: bool,
     pub user_agent: Arc<str>,
     /// The client's routing context. None for `bolt://`.
@@ -195,13 +195,13 @@ pub trait Session: Send + 'static {
     fn announce(&mut self, _ahead: Vec<PipelinedStatement>) {}
     /// Returns whether a call of [`Session::announce`] is useful before the next pull. The server asks again
     /// before each pull.
-    fn looks_ahead(&self) -> bool {
+    fn supports_lookahead(&self) -> bool {
         true
     }
     /// Returns whether an auto-commit write has begun whose outcome the client does not have yet. Requests
     /// are then executed even if a RESET is queued after them, because IGNORED would tell the client that the
     /// write has not run.
-    fn owes_outcome(&self) -> bool {
+    fn has_pending_outcome(&self) -> bool {
         false
     }
     /// Returns the error to report if the result of the last statement cannot be delivered. An auto-commit
@@ -215,7 +215,7 @@ pub trait Session: Send + 'static {
     fn rollback(&mut self) -> impl Future<Output = Result<(), Failure>> + Send;
     /// Runs while the session is idle, and is dropped when a request arrives. Aborts a transaction that times
     /// out or is terminated by an operator. The next request reports the error.
-    fn rest(&mut self) -> impl Future<Output = Infallible> + Send {
+    fn wait_while_idle(&mut self) -> impl Future<Output = Infallible> + Send {
         std::future::pending()
     }
     /// Drops all results and the transaction. It must be cheap and cannot fail. The server also calls it

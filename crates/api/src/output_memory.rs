@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::Failure;
 
 /// A buffer and temporary values may each take this much without a charge, so that small results touch no shared counter.
-const BYTES_FREE: usize = 256 << 10;
+const UNCHARGED_BYTES: usize = 256 << 10;
 /// Spare capacity for the messages that follow a large row, which would otherwise double its buffer.
 const SPARE_BYTES: usize = 4 << 10;
 
@@ -65,7 +65,7 @@ impl OutputMemory {
     fn reallocate(&mut self, buffer: &mut Vec<u8>, bytes: usize) -> Result<(), OutOfMemory> {
         let capacity = (buffer.len() + bytes + SPARE_BYTES).max(buffer.capacity() / 2 * 3);
         // The old guard is kept until its allocation has been copied.
-        let guard = if capacity > BYTES_FREE { self.take(capacity)? } else { None };
+        let guard = if capacity > UNCHARGED_BYTES { self.take(capacity)? } else { None };
         buffer.reserve_exact(capacity - buffer.len());
         self.buffer = guard;
         Ok(())
@@ -74,8 +74,8 @@ impl OutputMemory {
     /// Charges temporary values until [`OutputMemory::end_row`].
     pub fn charge(&mut self, bytes: usize) -> Result<(), OutOfMemory> {
         self.temporary_bytes += bytes;
-        if let missing @ 1.. = self.temporary_bytes.saturating_sub(BYTES_FREE + self.reserved_bytes) {
-            let step = missing.next_multiple_of(BYTES_FREE);
+        if let missing @ 1.. = self.temporary_bytes.saturating_sub(UNCHARGED_BYTES + self.reserved_bytes) {
+            let step = missing.next_multiple_of(UNCHARGED_BYTES);
             let guard = self.take(step)?;
             self.temporaries.extend(guard);
             self.reserved_bytes += step;

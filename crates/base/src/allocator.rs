@@ -18,8 +18,9 @@ struct CountingAllocator;
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator;
 
-// SAFETY: Each method passes its arguments to mimalloc unchanged and returns its result, so the contract is that of `MiMalloc`. The
-// counter has a constant initializer and no destructor. Using it neither allocates nor panics, even while its thread ends.
+// SAFETY: Each method passes its arguments to mimalloc unchanged and returns its result, so `MiMalloc`'s
+// contract applies. The counter has a constant initializer and no destructor. Using it neither allocates nor
+// panics, even while its thread ends.
 unsafe impl GlobalAlloc for CountingAllocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {

@@ -14,10 +14,10 @@ const VARIABLE: &str = "SAMYAMA_FAILPOINTS";
 static ARMED: AtomicU32 = AtomicU32::new(0);
 
 macro_rules! failpoints {
-    ($($(#[$note:meta])* $failpoint:ident = $name:literal,)+) => {
+    ($($(#[$attribute:meta])* $failpoint:ident = $name:literal,)+) => {
         /// A location at which a test can inject a panic.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Failpoint { $($(#[$note])* $failpoint,)+ }
+        pub enum Failpoint { $($(#[$attribute])* $failpoint,)+ }
 
         const NAMES: &[(&str, Failpoint)] = &[$(($name, Failpoint::$failpoint),)+];
     };
@@ -57,7 +57,7 @@ failpoints! {
     /// A follower that reads a snapshot from the leader.
     SnapshotInstall = "snapshot_install",
     /// Handling a peer request.
-    PeerResponse = "peer_answer",
+    PeerResponse = "peer_response",
     /// The task that serves a connection to another member.
     PeerConnection = "peer_connection",
     /// The task that watches openraft's metrics.
@@ -70,7 +70,7 @@ failpoints! {
 
 /// Panics once if a test has armed this failpoint.
 #[inline]
-pub fn pass(failpoint: Failpoint) {
+pub fn hit(failpoint: Failpoint) {
     if ARMED.load(Ordering::Relaxed) != 0 {
         trigger(failpoint);
     }
@@ -92,7 +92,7 @@ fn recurse(depth: u64) -> u64 {
 }
 
 /// Returns whether this process was started with failpoints allowed.
-pub fn are_allowed() -> bool {
+pub fn is_enabled() -> bool {
     std::env::var_os(VARIABLE).is_some()
 }
 
@@ -108,7 +108,7 @@ pub fn arm_from_environment() {
 
 /// Arms a failpoint. Returns false if it is unknown, or if failpoints are disabled in this process.
 pub fn arm(name: &str) -> bool {
-    let failpoint = NAMES.iter().find(|(known, _)| *known == name).filter(|_| are_allowed());
+    let failpoint = NAMES.iter().find(|(known, _)| *known == name).filter(|_| is_enabled());
     if let Some((_, failpoint)) = failpoint {
         ARMED.fetch_or(1 << *failpoint as u32, Ordering::Relaxed);
     }

@@ -33,14 +33,14 @@ impl Default for FairQueue {
 }
 
 impl FairQueue {
-    /// Waits for a turn of this network (see [`network_of`]), and polls once.
+    /// Acquires a permit for this network (see [`network_of`]), and polls once.
     pub async fn poll<T>(
         &self,
         network: Option<IpAddr>,
         mut poll: impl FnMut(&mut Context<'_>) -> Poll<T>,
     ) -> Poll<T> {
-        let _turn = self.queues[self.hasher.hash_one(network) as usize % QUEUES].acquire().await;
-        // The other runnable tasks of this address have to find the turn taken.
+        let _permit = self.queues[self.hasher.hash_one(network) as usize % QUEUES].acquire().await;
+        // Yield, so that other runnable tasks of this address see the permit taken.
         yield_now().await;
         poll_fn(|cx| {
             for _ in 0..BUDGET_WITHHELD {
@@ -51,7 +51,7 @@ impl FairQueue {
         .await
     }
 
-    /// Runs a future in turns. It holds none while it waits for its peer.
+    /// Runs a future under fair queuing. It holds no permit while waiting for its peer.
     pub async fn run<T>(&self, network: Option<IpAddr>, future: impl Future<Output = T>) -> T {
         let mut future = pin!(future);
         loop {
@@ -85,10 +85,10 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_crowded_address_gets_few_short_polls_while_another_waits() {
-        const CROWD: usize = 1_000;
+    async fn a_flooding_address_does_not_starve_others() {
+        const FLOOD_TASKS: usize = 1_000;
         let (queue, operations) = (Arc::new(FairQueue::default()), Arc::new(AtomicUsize::new(0)));
-        for _ in 0..CROWD {
+        for _ in 0..FLOOD_TASKS {
             let (queue, operations) = (Arc::clone(&queue), Arc::clone(&operations));
             let flood = async move {
                 loop {
@@ -103,7 +103,7 @@ mod tests {
                 let before = operations.load(Ordering::Relaxed);
                 queue.run(network, async { operations.load(Ordering::Relaxed) - before }).await
             };
-            assert!((CROWD..5 * CROWD).contains(&overtaken_by(None).await));
+            assert!((FLOOD_TASKS..5 * FLOOD_TASKS).contains(&overtaken_by(None).await));
             // An address can share the flooding address's queue by chance.
             let mut fewest = usize::MAX;
             for host in 0..8 {
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn silent_peers_hold_no_turn() {
+    async fn idle_peers_hold_no_permit() {
         let queue = Arc::new(FairQueue::default());
         for queue in vec![Arc::clone(&queue); 2 * RUNNABLE_MAX] {
             tokio::spawn(async move { queue.run(None, std::future::pending::<()>()).await });

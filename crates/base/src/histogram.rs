@@ -20,9 +20,9 @@ pub struct Histogram {
 }
 
 impl Histogram {
-    pub fn observe(&self, took: Duration) {
-        let us = took.as_micros().min(u128::from(u64::MAX)) as u64;
-        self.buckets[bucket(took)].fetch_add(1, Ordering::Relaxed);
+    pub fn observe(&self, elapsed: Duration) {
+        let us = elapsed.as_micros().min(u128::from(u64::MAX)) as u64;
+        self.buckets[bucket(elapsed)].fetch_add(1, Ordering::Relaxed);
         self.sum_us.fetch_add(us, Ordering::Relaxed);
     }
 
@@ -37,15 +37,15 @@ impl Histogram {
 }
 
 /// The length of one slot of a [`RecentHistogram`].
-const PART: Duration = Duration::from_secs(60);
-const PARTS: u64 = 5;
+const SLOT_DURATION: Duration = Duration::from_secs(60);
+const SLOTS: u64 = 5;
 
 /// A latency histogram of the last five minutes. It takes a lock, so use it for at most a few thousand events
 /// per second.
 #[derive(Debug)]
 pub struct RecentHistogram {
-    began: Instant,
-    parts: Mutex<[MinuteCounts; PARTS as usize]>,
+    started: Instant,
+    slots: Mutex<[MinuteCounts; SLOTS as usize]>,
 }
 
 /// The bucket counts of one minute.
@@ -58,40 +58,40 @@ struct MinuteCounts {
 
 impl Default for RecentHistogram {
     fn default() -> Self {
-        Self { began: Instant::now(), parts: Mutex::default() }
+        Self { started: Instant::now(), slots: Mutex::default() }
     }
 }
 
 impl RecentHistogram {
-    pub fn observe(&self, took: Duration) {
-        self.observe_at(self.began.elapsed(), took);
+    pub fn observe(&self, elapsed: Duration) {
+        self.observe_at(self.started.elapsed(), elapsed);
     }
 
-    fn observe_at(&self, now: Duration, took: Duration) {
-        let number = now.as_secs() / PART.as_secs();
-        let mut parts = self.parts.lock();
-        let part = &mut parts[(number % PARTS) as usize];
-        if part.number != number {
-            *part = MinuteCounts { number, ..MinuteCounts::default() };
+    fn observe_at(&self, now: Duration, elapsed: Duration) {
+        let number = now.as_secs() / SLOT_DURATION.as_secs();
+        let mut slots = self.slots.lock();
+        let slot = &mut slots[(number % SLOTS) as usize];
+        if slot.number != number {
+            *slot = MinuteCounts { number, ..MinuteCounts::default() };
         }
-        part.counts[bucket(took)] += 1;
+        slot.counts[bucket(elapsed)] += 1;
     }
 
     /// Returns how many durations fell into each bucket.
     pub fn counts(&self) -> [u64; BOUNDS_US.len() + 1] {
-        self.counts_at(self.began.elapsed())
+        self.counts_at(self.started.elapsed())
     }
 
     fn counts_at(&self, now: Duration) -> [u64; BOUNDS_US.len() + 1] {
-        let number = now.as_secs() / PART.as_secs();
-        let parts = *self.parts.lock();
-        let recent = || parts.iter().filter(|part| part.number + PARTS > number);
-        std::array::from_fn(|i| recent().map(|part| part.counts[i]).sum())
+        let number = now.as_secs() / SLOT_DURATION.as_secs();
+        let slots = *self.slots.lock();
+        let recent = || slots.iter().filter(|slot| slot.number + SLOTS > number);
+        std::array::from_fn(|i| recent().map(|slot| slot.counts[i]).sum())
     }
 }
 
-fn bucket(took: Duration) -> usize {
-    let us = took.as_micros().min(u128::from(u64::MAX)) as u64;
+fn bucket(elapsed: Duration) -> usize {
+    let us = elapsed.as_micros().min(u128::from(u64::MAX)) as u64;
     BOUNDS_US.partition_point(|bound| *bound < us)
 }
 
@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn old_durations_expire() {
-        let (histogram, minute) = (RecentHistogram::default(), PART);
+        let (histogram, minute) = (RecentHistogram::default(), SLOT_DURATION);
         let count = |now| histogram.counts_at(now).iter().sum::<u64>();
         histogram.observe_at(Duration::ZERO, Duration::from_micros(50));
         histogram.observe_at(3 * minute, Duration::from_secs(9));
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_duration_counts_in_every_bucket_that_holds_it() {
+    fn bucket_bounds_are_inclusive() {
         let histogram = Histogram::default();
         for us in [0, 50, 51, 5_000_000, 5_000_001] {
             histogram.observe(Duration::from_micros(us));

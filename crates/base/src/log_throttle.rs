@@ -20,13 +20,13 @@ impl LogThrottle {
 
     fn due_at(&self, now: Instant) -> Option<u64> {
         let mut state = self.0.lock();
-        let (last, held) = &mut *state;
+        let (last, suppressed) = &mut *state;
         if last.is_some_and(|last| now.saturating_duration_since(last) < INTERVAL) {
-            *held += 1;
+            *suppressed += 1;
             return None;
         }
         *last = Some(now);
-        Some(std::mem::take(held))
+        Some(std::mem::take(suppressed))
     }
 }
 
@@ -36,13 +36,13 @@ mod tests {
 
     #[test]
     fn first_message_is_immediate_and_later_ones_carry_a_count() {
-        let (line, start) = (LogThrottle::default(), Instant::now());
-        assert_eq!(line.due_at(start), Some(0));
+        let (throttle, start) = (LogThrottle::default(), Instant::now());
+        assert_eq!(throttle.due_at(start), Some(0));
         for _ in 0..4_000 {
-            assert_eq!(line.due_at(start + INTERVAL / 2), None);
+            assert_eq!(throttle.due_at(start + INTERVAL / 2), None);
         }
-        assert_eq!(line.due_at(start + INTERVAL), Some(4_000));
-        assert_eq!(line.due_at(start + INTERVAL), None);
-        assert_eq!(line.due_at(start + INTERVAL * 3), Some(1));
+        assert_eq!(throttle.due_at(start + INTERVAL), Some(4_000));
+        assert_eq!(throttle.due_at(start + INTERVAL), None);
+        assert_eq!(throttle.due_at(start + INTERVAL * 3), Some(1));
     }
 }

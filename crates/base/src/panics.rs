@@ -7,7 +7,7 @@
 //! - The work was not contained. Then the state is unknown, or a task is missing that the node
 //!   needs. So the node stops with that reason ([`set_fatal_handler`]), and another member becomes the leader.
 //!
-//! So a node never reports that it is ready while one of its threads is dead. The hook that [`watch`]
+//! So a node never reports that it is ready while one of its threads is dead. The hook that [`install_hook`]
 //! installs logs each panic with its location and its backtrace, under a [`PanicId`] that the client gets
 //! too, and counts it (`samyama_panics_total`).
 
@@ -27,8 +27,8 @@ use std::time::{Duration, SystemTime};
 /// all processes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PanicId {
-    /// The time at which [`watch`] was first called, in milliseconds. The lower 32 bits are enough to tell
-    /// processes apart.
+    /// The time at which [`install_hook`] was first called, in milliseconds. The lower 32 bits are enough to
+    /// distinguish processes.
     process: u32,
     number: u32,
 }
@@ -41,7 +41,7 @@ impl fmt::Display for PanicId {
 
 /// Stops the node that owns a thread. It is called by the panicking thread, which may hold any lock, so it
 /// must not take a lock that is held during computation.
-pub type EndNode = Arc<dyn Fn(Fatal) + Send + Sync>;
+pub type FatalHandler = Arc<dyn Fn(Fatal) + Send + Sync>;
 
 thread_local! {
     /// The nesting depth of [`contained`] on this thread.
@@ -49,7 +49,7 @@ thread_local! {
     /// The last panic of this thread.
     static LAST: Cell<PanicId> = const { Cell::new(PanicId { process: 0, number: 0 }) };
     /// Stops the node that owns this thread, if any.
-    static NODE: RefCell<Option<EndNode>> = const { RefCell::new(None) };
+    static FATAL_HANDLER: RefCell<Option<FatalHandler>> = const { RefCell::new(None) };
 }
 
 /// How long a stopping node waits for the backtrace to be written.
@@ -62,16 +62,16 @@ static HOOK: Once = Once::new();
 
 /// Starts to log the panics of this process. If a thread belongs to no node and does not contain the panic,
 /// the previous hook handles it, because an embedded database shares its process with other code.
-pub fn watch() {
+pub fn install_hook() {
     HOOK.call_once(|| {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let process = since.as_millis() as u32;
-        let before = std::panic::take_hook();
+        let previous = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
-            let node = NODE.try_with(|node| node.borrow().clone()).ok().flatten();
+            let node = FATAL_HANDLER.try_with(|node| node.borrow().clone()).ok().flatten();
             let is_contained = DEPTH.try_with(Cell::get).unwrap_or_default() > 0;
             if node.is_none() && !is_contained {
-                return before(info);
+                return previous(info);
             }
             let number = COUNT.fetch_add(1, Ordering::Relaxed) as u32 + 1;
             report_panic(PanicId { process, number }, info, node.filter(|_| !is_contained));
@@ -79,36 +79,36 @@ pub fn watch() {
     });
 }
 
-/// Returns how many panics were logged since the first call of [`watch`], whether they were contained or not.
+/// Returns how many panics were logged since the first call of [`install_hook`], whether they were contained or not.
 pub fn count() -> u64 {
     COUNT.load(Ordering::Relaxed)
 }
 
-/// Returns the last panic of this thread. Values that are dropped while the thread unwinds can ask for it.
+/// Returns this thread's last panic, for destructors that run during unwinding.
 pub fn last() -> PanicId {
     LAST.try_with(Cell::get).unwrap_or_default()
 }
 
-fn report_panic(id: PanicId, info: &PanicHookInfo<'_>, ends: Option<EndNode>) {
+fn report_panic(id: PanicId, info: &PanicHookInfo<'_>, fatal_handler: Option<FatalHandler>) {
     // This fails only during thread exit, when the value is no longer needed.
     let _ = LAST.try_with(|last| last.set(id));
     let thread = std::thread::current().name().unwrap_or("<unnamed>").to_owned();
-    let place = info.location().map_or_else(|| "an unknown location".into(), ToString::to_string);
-    let what = info.payload_as_str().unwrap_or("no message");
-    write_log(&format!("{id}: thread {thread} panicked at {place}: {what}"));
+    let location = info.location().map_or_else(|| "an unknown location".into(), ToString::to_string);
+    let message = info.payload_as_str().unwrap_or("no message");
+    write_log(&format!("{id}: thread {thread} panicked at {location}: {message}"));
     let traced = write_trace(id);
-    if let Some(end_node) = ends {
+    if let Some(handler) = fatal_handler {
         // The process may end together with the node, before the backtrace is written. Wait for it briefly,
         // because the other members wait for a new leader.
         let _ = traced.recv_timeout(TRACE_TIMEOUT);
-        end_node(Fatal::Broken(format!("{id}: thread {thread} panicked at {place}: {what}")));
+        handler(Fatal::Internal(format!("{id}: thread {thread} panicked at {location}: {message}")));
     }
 }
 
 /// Writes the backtrace on a separate thread, because the first symbol resolution is slow. Skipped if another
 /// backtrace is being written, since capturing would block. The receiver disconnects on completion.
 fn write_trace(id: PanicId) -> mpsc::Receiver<()> {
-    let (done, traced) = mpsc::channel();
+    let (result, traced) = mpsc::channel();
     if IS_TRACING.swap(true, Ordering::AcqRel) {
         write_log(&format!("{id}: backtrace omitted while another panic's backtrace is being written"));
         return traced;
@@ -117,7 +117,7 @@ fn write_trace(id: PanicId) -> mpsc::Receiver<()> {
     let spawned = std::thread::Builder::new().name("samyama-backtrace".into()).spawn(move || {
         write_log(&format!("{id}: backtrace\n{trace}"));
         IS_TRACING.store(false, Ordering::Release);
-        drop(done);
+        drop(result);
     });
     if spawned.is_err() {
         IS_TRACING.store(false, Ordering::Release);
@@ -135,31 +135,31 @@ fn write_log(text: &str) {
 }
 
 /// Assigns this thread to a node, which an uncontained panic then stops.
-pub fn set_fatal_handler(end_node: Option<EndNode>) {
+pub fn set_fatal_handler(handler: Option<FatalHandler>) {
     crate::fatal_signals::prepare_thread();
-    NODE.with(|node| *node.borrow_mut() = end_node);
+    FATAL_HANDLER.with(|node| *node.borrow_mut() = handler);
 }
 
 /// Stops this thread's node. Use it when a contained panic turns out to be unrecoverable.
-pub fn end_node(why: Fatal) {
-    if let Some(end_node) = NODE.with(|node| node.borrow().clone()) {
-        end_node(why);
+pub fn stop_node(reason: Fatal) {
+    if let Some(handler) = FATAL_HANDLER.with(|node| node.borrow().clone()) {
+        handler(reason);
     }
 }
 
 /// Runs `work` as if this thread belonged to the node. Threads that `work` starts belong to the node too.
-pub fn on_behalf_of<T>(end_node: EndNode, work: impl FnOnce() -> T) -> T {
-    let before = NODE.replace(Some(end_node));
-    let done = work();
-    NODE.set(before);
-    done
+pub fn with_fatal_handler<T>(handler: FatalHandler, work: impl FnOnce() -> T) -> T {
+    let previous = FATAL_HANDLER.replace(Some(handler));
+    let result = work();
+    FATAL_HANDLER.set(previous);
+    result
 }
 
 /// Wraps `work` so that a pool thread runs it on behalf of the current thread's node.
-pub fn for_this_node(work: impl FnOnce()) -> impl FnOnce() {
-    let node = NODE.with(|node| node.borrow().clone());
+pub fn with_current_handler(work: impl FnOnce()) -> impl FnOnce() {
+    let node = FATAL_HANDLER.with(|node| node.borrow().clone());
     move || match node {
-        Some(node) => on_behalf_of(node, work),
+        Some(node) => with_fatal_handler(node, work),
         None => work(),
     }
 }
@@ -191,7 +191,7 @@ fn spawn<T: Send + 'static>(
     thread: std::thread::Builder,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> std::io::Result<JoinHandle<T>> {
-    let node = NODE.with(|node| node.borrow().clone());
+    let node = FATAL_HANDLER.with(|node| node.borrow().clone());
     thread.spawn(move || {
         set_fatal_handler(node);
         work()
@@ -205,9 +205,9 @@ fn spawn<T: Send + 'static>(
 /// The id of the panic.
 pub fn contained<T>(work: impl FnOnce() -> T) -> Result<T, PanicId> {
     DEPTH.set(DEPTH.get() + 1);
-    let done = catch_unwind(AssertUnwindSafe(work));
+    let result = catch_unwind(AssertUnwindSafe(work));
     DEPTH.set(DEPTH.get() - 1);
-    done.map_err(|_| last())
+    result.map_err(|_| last())
 }
 
 /// Like [`contained`], for a future. It is not polled again after a panic. The caller pins it, so that it
@@ -231,7 +231,7 @@ pub enum Fatal {
     Disk(String),
     /// Any other reason. It is a bug in the program.
     #[error("{0}")]
-    Broken(String),
+    Internal(String),
 }
 
 #[cfg(test)]
@@ -246,53 +246,51 @@ mod tests {
 
     #[test]
     fn a_contained_panic_has_an_id_and_the_thread_continues() {
-        watch();
-        let before = count();
-        let first = contained(|| panic!("planted")).map(|(): ()| ()).unwrap_err();
+        install_hook();
+        let previous = count();
+        let first = contained(|| panic!("injected")).map(|(): ()| ()).unwrap_err();
         let second =
             contained(|| contained(|| panic!("nested panic")).map(|(): ()| ())).unwrap().unwrap_err();
         assert_ne!(first, second);
         assert_eq!(second, last());
-        assert!(count() >= before + 2 && second.to_string().starts_with("panic-"));
+        assert!(count() >= previous + 2 && second.to_string().starts_with("panic-"));
         assert_eq!(DEPTH.get(), 0);
     }
 
     #[test]
     fn an_uncontained_panic_stops_the_node() {
-        watch();
+        install_hook();
         let reasons = Arc::new(Mutex::new(Vec::new()));
         let sender = Arc::clone(&reasons);
-        let node: EndNode = Arc::new(move |why| sender.lock().push(why.to_string()));
+        let node: FatalHandler = Arc::new(move |reason| sender.lock().push(reason.to_string()));
         let thread = std::thread::spawn(move || {
             set_fatal_handler(Some(node));
             contained(|| panic!("contained panic")).map(|(): ()| ()).unwrap_err();
-            let inner = spawn_thread("samyama-of-a-test", || panic!("planted for good")).unwrap();
+            let inner = spawn_thread("samyama-test", || panic!("uncontained panic")).unwrap();
             inner.join().map(|(): ()| ()).unwrap_err();
         });
         thread.join().unwrap();
         let reasons = reasons.lock();
         assert_eq!(reasons.len(), 1, "{reasons:?}");
-        assert!(
-            reasons[0].contains("samyama-of-a-test panicked at") && reasons[0].ends_with("planted for good")
-        );
+        assert!(reasons[0].contains("samyama-test panicked at") && reasons[0].ends_with("uncontained panic"));
     }
 
     #[test]
     fn a_contained_future_ends_with_its_panic() {
-        watch();
+        install_hook();
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-        let (done, panicked) = runtime.block_on(async {
-            let (mut fine, mut broken) = (
+        let (result, panicked) = runtime.block_on(async {
+            let (mut succeeding, mut panicking) = (
                 pin!(async { 7 }),
                 pin!(async {
                     tokio::task::yield_now().await;
-                    panic!("planted")
+                    panic!("injected")
                 }),
             );
-            let panicked: Result<(), PanicId> = contained_future(broken.as_mut()).await;
-            (contained_future(fine.as_mut()).await, panicked)
+            let panicked: Result<(), PanicId> = contained_future(panicking.as_mut()).await;
+            (contained_future(succeeding.as_mut()).await, panicked)
         });
-        assert_eq!(done.unwrap(), 7);
+        assert_eq!(result.unwrap(), 7);
         panicked.unwrap_err();
     }
 }

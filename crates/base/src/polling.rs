@@ -34,7 +34,7 @@ struct PollerState {
     time_max: Duration,
     sockets: Sockets,
     /// Held by the one thread that polls.
-    turn: Mutex<()>,
+    poll_lock: Mutex<()>,
 }
 
 thread_local! {
@@ -56,7 +56,11 @@ impl Poller {
         }
         builder.on_thread_park(|| with_thread(PollerState::before_sleep));
         builder.on_thread_unpark(|| with_thread(|shared, waits| waits.end(Instant::now(), shared.time_max)));
-        Ok(Poller(Some(Arc::new(PollerState { time_max, sockets: Sockets::new()?, turn: Mutex::new(()) }))))
+        Ok(Poller(Some(Arc::new(PollerState {
+            time_max,
+            sockets: Sockets::new()?,
+            poll_lock: Mutex::new(()),
+        }))))
     }
 
     /// Declares that the calling thread belongs to the runtime.
@@ -81,14 +85,14 @@ fn with_thread(work: impl FnOnce(&PollerState, &mut Waits)) {
 
 impl PollerState {
     fn before_sleep(&self, waits: &mut Waits) {
-        let began = Instant::now();
-        if !waits.begin(began) {
+        let started = Instant::now();
+        if !waits.begin(started) {
             return;
         }
-        let Some(_turn) = self.turn.try_lock() else { return };
+        let Some(_guard) = self.poll_lock.try_lock() else { return };
         // A task that another thread wakes goes into the runtime's global queue.
-        let (runtime, mut now) = (Handle::current().metrics(), began);
-        while runtime.global_queue_depth() == 0 && !self.sockets.has_data() && now - began < self.time_max {
+        let (runtime, mut now) = (Handle::current().metrics(), started);
+        while runtime.global_queue_depth() == 0 && !self.sockets.has_data() && now - started < self.time_max {
             std::thread::yield_now();
             let before = std::mem::replace(&mut now, Instant::now());
             if now - before >= INTERRUPTION_MIN {
@@ -101,7 +105,7 @@ impl PollerState {
 /// A thread's recent waits, used to decide whether polling is worthwhile.
 #[derive(Default)]
 struct Waits {
-    began: Option<Instant>,
+    started: Option<Instant>,
     /// One bit for each of the last eight waits, which is set if the wait was short.
     short: u8,
     paused_until: Option<Instant>,
@@ -110,12 +114,12 @@ struct Waits {
 impl Waits {
     /// Records that a wait begins. Returns true if the thread should poll.
     fn begin(&mut self, now: Instant) -> bool {
-        self.began = Some(now);
+        self.started = Some(now);
         self.short.count_ones() >= SHORT_WAITS_MIN && self.paused_until.is_none_or(|until| now >= until)
     }
 
     fn end(&mut self, now: Instant, time_max: Duration) {
-        let is_short = self.began.take().is_some_and(|began| now - began < time_max);
+        let is_short = self.started.take().is_some_and(|started| now - started < time_max);
         self.short = self.short << 1 | u8::from(is_short);
     }
 
@@ -200,20 +204,20 @@ mod tests {
 
     #[cfg(target_os = "linux")]
     #[test]
-    fn a_socket_has_data_until_it_is_read_and_is_forgotten_when_it_is_closed() {
+    fn a_socket_is_readable_until_drained_or_closed() {
         use std::io::{Read, Write};
-        let (sockets, (mut own, mut other)) =
+        let (sockets, (mut socket, mut other)) =
             (Sockets::new().unwrap(), std::os::unix::net::UnixStream::pair().unwrap());
-        sockets.add(&own);
+        sockets.add(&socket);
         assert!(!sockets.has_data());
         other.write_all(b"ab").unwrap();
         for _ in 0..2 {
             assert!(sockets.has_data());
-            own.read_exact(&mut [0]).unwrap();
+            socket.read_exact(&mut [0]).unwrap();
         }
         assert!(!sockets.has_data());
         other.write_all(b"c").unwrap();
-        drop(own);
+        drop(socket);
         assert!(!sockets.has_data());
     }
 }

@@ -6,28 +6,28 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 pub const SHARDS: usize = 16;
 
 thread_local! {
-    static OWN: usize = {
+    static CURRENT: usize = {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
         NEXT.fetch_add(1, Ordering::Relaxed) % SHARDS
     };
 }
 
 /// Returns the shard index of this thread.
-pub fn own_shard() -> usize {
-    OWN.with(|shard| *shard)
+pub fn current_shard() -> usize {
+    CURRENT.with(|shard| *shard)
 }
 
 /// A counter for frequent updates from many threads.
 #[derive(Default)]
-pub struct Sharded([ShardCount; SHARDS]);
+pub struct ShardedCounter([ShardCount; SHARDS]);
 
 #[derive(Default)]
 #[repr(align(128))]
 struct ShardCount(AtomicU64);
 
-impl Sharded {
+impl ShardedCounter {
     pub fn add(&self, number: u64) {
-        self.0[own_shard()].0.fetch_add(number, Ordering::Relaxed);
+        self.0[current_shard()].0.fetch_add(number, Ordering::Relaxed);
     }
 
     pub fn subtract(&self, number: u64) {
@@ -36,7 +36,7 @@ impl Sharded {
 
     /// Returns the sum over all threads.
     pub fn sum(&self) -> u64 {
-        self.0.iter().fold(0, |sum, place| sum.wrapping_add(place.0.load(Ordering::Relaxed)))
+        self.0.iter().fold(0, |sum, shard| sum.wrapping_add(shard.0.load(Ordering::Relaxed)))
     }
 }
 
@@ -46,7 +46,7 @@ mod tests {
 
     #[test]
     fn sum_includes_all_threads() {
-        let counter = Sharded::default();
+        let counter = ShardedCounter::default();
         std::thread::scope(|scope| {
             for _ in 0..2 * SHARDS {
                 scope.spawn(|| (0..100).for_each(|_| counter.add(1)));

@@ -18,7 +18,7 @@ struct WatchState<T> {
     changed: Notify,
 }
 
-/// The sender is gone, so the value cannot change any more.
+/// The sender was dropped, so the value can no longer change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the sender was dropped")]
 pub struct Closed;
@@ -113,7 +113,7 @@ impl<T> Receiver<T> {
     /// Waits for a change that this receiver has not seen.
     ///
     /// # Errors
-    /// When there is none and the sender is gone.
+    /// When there is none and the sender was dropped.
     pub async fn changed(&mut self) -> Result<(), Closed> {
         loop {
             // Registers before the version is read, so that every later change wakes this waiter.
@@ -135,7 +135,7 @@ impl<T: Clone> Receiver<T> {
     /// Waits until `predicate` accepts the value, and returns that value.
     ///
     /// # Errors
-    /// When the sender is gone and its last value is not accepted.
+    /// When the sender was dropped and the final value does not match.
     pub async fn wait_for(&mut self, mut predicate: impl FnMut(&T) -> bool) -> Result<T, Closed> {
         loop {
             let value = self.borrow_and_update().clone();

@@ -23,7 +23,7 @@ pub fn read_block<T: BorshDeserialize>(
     what: &str,
     bytes_max: usize,
 ) -> io::Result<T> {
-    let corrupt = |why: &str| io::Error::from(FormatError(format!("{what} {why}")));
+    let corrupt = |reason: &str| io::Error::from(FormatError(format!("{what} {reason}")));
     let (length, crc) = <(u32, u32)>::deserialize_reader(&mut input)?;
     if length as usize > bytes_max {
         return Err(corrupt("is too long"));

@@ -2,8 +2,8 @@
 //! between nodes. All numbers are little-endian.
 //!
 //! [`WriteBytes`] appends fields to a buffer. [`ReadBytes`] takes them from the start of a slice, and checks
-//! every length against the bytes that are left. [`sealed`] puts a magic, a version and a checksum around the
-//! whole. Callers define the meaning of the fields.
+//! every length against the bytes that are left. [`sealed`] wraps the content with a magic number, a version
+//! and a checksum. Callers define the meaning of the fields.
 //!
 //! Most structs and enums derive their encoding with [Borsh](https://borsh.io), so the order of their fields
 //! and variants is part of a format. Nodes, relationships and values use varints instead
@@ -40,7 +40,7 @@ mod tests {
         for number in [0, -1, i64::MIN, i64::MAX] {
             bytes.put_int(number);
         }
-        bytes.put_text("ä");
+        bytes.put_str("ä");
         bytes.put_borsh(&"b");
         let read = |mut rest: &[u8]| {
             assert_eq!((rest.take_u8()?, rest.take_u16()?, rest.take_u32()?), (7, 0x0102, 0x0304_0506));
@@ -51,7 +51,7 @@ mod tests {
             for number in [0, -1, i64::MIN, i64::MAX] {
                 assert_eq!(rest.take_int()?, number);
             }
-            assert_eq!((rest.take_text()?, &*rest.take_borsh::<String>()?), ("ä", "b"));
+            assert_eq!((rest.take_str()?, &*rest.take_borsh::<String>()?), ("ä", "b"));
             Ok::<bool, FormatError>(rest.is_empty())
         };
         assert_eq!(read(&bytes), Ok(true));
@@ -64,45 +64,45 @@ mod tests {
     fn numbers_that_are_too_large_are_rejected() {
         (&[0xFF; 11][..]).take_uint().unwrap_err();
         (&[0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 2][..]).take_uint().unwrap_err();
-        (&[0x80, 2][..]).take_small::<u8>().unwrap_err();
+        (&[0x80, 2][..]).take_uint_as::<u8>().unwrap_err();
         (&[3, 0, 0][..]).take_count().unwrap_err();
         (&[0xFF; 12][..]).take_borsh::<Vec<u64>>().unwrap_err();
     }
 
     #[test]
     fn every_corruption_of_a_block_is_detected() {
-        let (value, mut whole) = ((7_u64, Some("text".to_owned())), Vec::new());
-        write_block(&value, &mut whole).unwrap();
+        let (value, mut encoded) = ((7_u64, Some("text".to_owned())), Vec::new());
+        write_block(&value, &mut encoded).unwrap();
         let read = |mut bytes: &[u8], bytes_max| read_block(&mut bytes, "it", bytes_max).ok();
-        assert_eq!((read(&whole, 17), read(&whole, 16)), (Some(value), None));
-        for bit in 0..whole.len() * 8 {
-            let mut corrupt = whole.clone();
+        assert_eq!((read(&encoded, 17), read(&encoded, 16)), (Some(value), None));
+        for bit in 0..encoded.len() * 8 {
+            let mut corrupt = encoded.clone();
             corrupt[bit / 8] ^= 1 << (bit % 8);
-            assert_eq!((read(&corrupt, usize::MAX), read(&whole[..bit / 8], 17)), (None, None));
+            assert_eq!((read(&corrupt, usize::MAX), read(&encoded[..bit / 8], 17)), (None, None));
         }
     }
 
     #[test]
     fn a_slice_is_overwritten_from_its_start() {
-        let mut head = [9; 8];
-        let mut fields = &mut head[1..7];
+        let mut header = [9; 8];
+        let mut fields = &mut header[1..7];
         fields.put_u32(1);
         fields.put_u8(2);
-        assert_eq!(head, [9, 1, 0, 0, 0, 2, 9, 9]);
+        assert_eq!(header, [9, 1, 0, 0, 0, 2, 9, 9]);
     }
 
     #[test]
     fn envelope_errors_are_specific() {
-        let whole = sealed(b"SAMYTEST", 3, &[1, 2]);
-        assert_eq!(whole.len(), ENVELOPE_BYTES + 2);
-        assert_eq!(open_sealed(b"SAMYTEST", 3, &whole), Ok(&[1, 2][..]));
-        assert_eq!(open_sealed(b"SAMYTEST", 4, &whole), Err(SealError::Version(3)));
-        assert_eq!(open_sealed(b"SAMYTES2", 3, &whole), Err(SealError::Magic));
-        for length in 0..whole.len() {
-            open_sealed(b"SAMYTEST", 3, &whole[..length]).unwrap_err();
+        let encoded = sealed(b"SAMYTEST", 3, &[1, 2]);
+        assert_eq!(encoded.len(), ENVELOPE_BYTES + 2);
+        assert_eq!(open_sealed(b"SAMYTEST", 3, &encoded), Ok(&[1, 2][..]));
+        assert_eq!(open_sealed(b"SAMYTEST", 4, &encoded), Err(SealError::Version(3)));
+        assert_eq!(open_sealed(b"SAMYTES2", 3, &encoded), Err(SealError::Magic));
+        for length in 0..encoded.len() {
+            open_sealed(b"SAMYTEST", 3, &encoded[..length]).unwrap_err();
         }
-        for bit in 0..whole.len() * 8 {
-            let mut corrupt = whole.clone();
+        for bit in 0..encoded.len() * 8 {
+            let mut corrupt = encoded.clone();
             corrupt[bit / 8] ^= 1 << (bit % 8);
             open_sealed(b"SAMYTEST", 3, &corrupt).unwrap_err();
         }

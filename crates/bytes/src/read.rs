@@ -24,8 +24,8 @@ impl From<FormatError> for io::Error {
 
 /// Returns a [`FormatError`] with this message.
 #[cold]
-pub fn malformed<T>(what: impl Into<String>) -> Result<T, FormatError> {
-    Err(FormatError(what.into()))
+pub fn malformed<T>(message: impl Into<String>) -> Result<T, FormatError> {
+    Err(FormatError(message.into()))
 }
 
 /// Reads fields from the front of a slice and advances it. Each method fails if the slice is too short. After
@@ -35,7 +35,7 @@ pub trait ReadBytes<'a> {
     fn take_slice(&mut self, length: usize) -> Result<&'a [u8], FormatError>;
 
     /// Returns the number of bytes that are left.
-    fn left(&self) -> usize;
+    fn remaining_len(&self) -> usize;
 
     /// Takes a value in the Borsh encoding. Its type must not be recursive, because nothing limits the depth.
     fn take_borsh<T: BorshDeserialize>(&mut self) -> Result<T, FormatError>;
@@ -100,7 +100,7 @@ pub trait ReadBytes<'a> {
     /// Takes a number like [`take_uint`](Self::take_uint), and converts it to a smaller type. A number that
     /// does not fit is an error.
     #[inline]
-    fn take_small<T: TryFrom<u64>>(&mut self) -> Result<T, FormatError> {
+    fn take_uint_as<T: TryFrom<u64>>(&mut self) -> Result<T, FormatError> {
         let value = self.take_uint()?;
         T::try_from(value).or_else(|_| malformed(format!("{value} is out of range")))
     }
@@ -110,8 +110,8 @@ pub trait ReadBytes<'a> {
     #[inline]
     fn take_count(&mut self) -> Result<usize, FormatError> {
         let count = self.take_uint()?;
-        if count > self.left() as u64 {
-            return malformed(format!("{count} items declared, {} bytes left", self.left()));
+        if count > self.remaining_len() as u64 {
+            return malformed(format!("{count} items declared, {} bytes left", self.remaining_len()));
         }
         Ok(count as usize)
     }
@@ -123,9 +123,9 @@ pub trait ReadBytes<'a> {
         self.take_slice(length)
     }
 
-    /// Reads a string written by [`put_text`](crate::WriteBytes::put_text).
+    /// Reads a string written by [`put_str`](crate::WriteBytes::put_str).
     #[inline]
-    fn take_text(&mut self) -> Result<&'a str, FormatError> {
+    fn take_str(&mut self) -> Result<&'a str, FormatError> {
         std::str::from_utf8(self.take_bytes()?).or_else(|error| malformed(format!("invalid UTF-8: {error}")))
     }
 }
@@ -143,7 +143,7 @@ impl<'a> ReadBytes<'a> for &'a [u8] {
     }
 
     #[inline]
-    fn left(&self) -> usize {
+    fn remaining_len(&self) -> usize {
         self.len()
     }
 

@@ -67,7 +67,7 @@ pub trait WriteBytes: Write + Sized {
 
     /// Writes a string like [`put_bytes`](Self::put_bytes).
     #[inline]
-    fn put_text(&mut self, text: &str) {
+    fn put_str(&mut self, text: &str) {
         self.put_bytes(text.as_bytes());
     }
 }
@@ -82,8 +82,8 @@ impl WriteBytes for Vec<u8> {
 impl WriteBytes for &mut [u8] {
     #[inline]
     fn put_slice(&mut self, bytes: &[u8]) {
-        let (place, rest) = std::mem::take(self).split_at_mut(bytes.len());
-        place.copy_from_slice(bytes);
+        let (target, rest) = std::mem::take(self).split_at_mut(bytes.len());
+        target.copy_from_slice(bytes);
         *self = rest;
     }
 }

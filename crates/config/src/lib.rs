@@ -32,7 +32,7 @@ pub struct Config {
     pub oidc: Oidc,
     /// Every setting with its value as text, for SHOW SETTINGS.
     #[serde(skip)]
-    pub listed: Vec<(String, String)>,
+    pub flat_settings: Vec<(String, String)>,
 
     /// The directory of the console's static files. Not a user setting.
     #[serde(skip)]
@@ -312,9 +312,9 @@ impl Config {
     pub fn from_json(text: &str) -> Result<Self, ConfigError> {
         let config: Self = serde_json::from_str(text).map_err(|error| ConfigError(error.to_string()))?;
         let document = serde_json::from_str(text).map_err(|error| ConfigError(error.to_string()))?;
-        let mut listed = Vec::new();
-        list_settings("", &document, &mut listed);
-        Ok(Self { listed, ..config })
+        let mut flat_settings = Vec::new();
+        list_settings("", &document, &mut flat_settings);
+        Ok(Self { flat_settings, ..config })
     }
 
     /// Returns the advertised addresses, each of which defaults to its listen address.
@@ -330,7 +330,7 @@ impl Config {
     }
 
     /// Returns whether the node is configured as standalone.
-    pub fn is_alone(&self) -> bool {
+    pub fn is_standalone(&self) -> bool {
         self.cluster.members.len() <= 1 && !self.joins()
     }
 
@@ -372,7 +372,7 @@ impl Config {
             "" => None,
             text => Some(
                 samyama_raft::parse_cluster_id(text)
-                    .map_err(|why| ConfigError(format!("cluster.id: {why}")))?,
+                    .map_err(|reason| ConfigError(format!("cluster.id: {reason}")))?,
             ),
         };
         let directory = &self.node.data_directory;
@@ -396,7 +396,11 @@ impl Config {
             election_timeout_ms_max: self.raft.election_timeout_ms_max,
             heartbeat_interval_ms: self.raft.heartbeat_interval_ms,
             leases_allowed: self.reads.leases_allowed,
-            log_store: self.storage.log.parse().map_err(|why| ConfigError(format!("storage.log: {why}")))?,
+            log_store: self
+                .storage
+                .log
+                .parse()
+                .map_err(|reason| ConfigError(format!("storage.log: {reason}")))?,
             segment_bytes: self.storage.segment_bytes,
             log_memory_bytes_max: crate::LOG_MEMORY_BYTES_MAX,
             snapshot_log_bytes: self.raft.snapshot_log_bytes,
@@ -408,19 +412,19 @@ impl Config {
 }
 
 /// Lists the values of the document under their dotted names. Values that look like a secret are hidden.
-fn list_settings(name: &str, value: &serde_json::Value, listed: &mut Vec<(String, String)>) {
+fn list_settings(name: &str, value: &serde_json::Value, flat_settings: &mut Vec<(String, String)>) {
     match value {
         serde_json::Value::Object(members) if !members.is_empty() => {
             for (key, value) in members {
                 let name = if name.is_empty() { key.clone() } else { format!("{name}.{key}") };
-                list_settings(&name, value, listed);
+                list_settings(&name, value, flat_settings);
             }
         }
         _ if ["password", "secret", "token"].iter().any(|word| name.contains(word)) => {
-            listed.push((name.to_owned(), "(hidden)".to_owned()));
+            flat_settings.push((name.to_owned(), "(hidden)".to_owned()));
         }
-        serde_json::Value::String(text) => listed.push((name.to_owned(), text.clone())),
-        other => listed.push((name.to_owned(), other.to_string())),
+        serde_json::Value::String(text) => flat_settings.push((name.to_owned(), text.clone())),
+        other => flat_settings.push((name.to_owned(), other.to_string())),
     }
 }
 

@@ -9,7 +9,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use samyama_graph::{Draft, Value, View};
 use samyama_replica::catalog;
-use samyama_replica::history::record::{COUNTED, Record};
+use samyama_replica::history::record::{COUNTER_NAMES, Record};
 use samyama_replica::history::run;
 use samyama_replica::history::segment::{HistorySegment, Position};
 use samyama_replica::state::ReplicaState;
@@ -158,7 +158,10 @@ impl HistoryRun {
             {
                 row.set_item(name, plain_to_python(py, &value)?)?;
             }
-            COUNTED.iter().zip(record.counts).try_for_each(|(name, count)| row.set_item(name, count))?;
+            COUNTER_NAMES
+                .iter()
+                .zip(record.counts)
+                .try_for_each(|(name, count)| row.set_item(name, count))?;
             Ok(row)
         };
         self.records().map(describe).collect()

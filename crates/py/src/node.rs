@@ -89,7 +89,7 @@ impl Node {
             None => Ok(false),
             Some(Ok(())) => Ok(true),
             Some(Err(Fatal::Disk(reason))) => Err(PyOSError::new_err(reason)),
-            Some(Err(Fatal::Broken(reason))) => Err(PyRuntimeError::new_err(reason)),
+            Some(Err(Fatal::Internal(reason))) => Err(PyRuntimeError::new_err(reason)),
         }
     }
 

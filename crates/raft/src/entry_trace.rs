@@ -1,11 +1,11 @@
 //! Records when an entry passed each stage of a write: proposed, on this node's disk, on each follower's
 //! disk, committed, applied.
 //!
-//! A node keeps these times for its newest entries in a ring buffer, so that operators can see where the time
-//! of a write goes (`/log/INDEX`, `make demo`). Only a leader has the times of followers. A stage is recorded
-//! once for a whole batch, so the cost does not grow with the number of entries in it. All times are from
-//! this node's clock. A follower replies after its own flush, and its time is when that response arrived
-//! here.
+//! A node keeps these timestamps for its newest entries in a ring buffer, so that operators can see where the
+//! time of a write goes (`/log/INDEX`, `make demo`). Only a leader has follower timestamps. A stage is
+//! recorded once for a whole batch, so the cost does not grow with the number of entries in it. All
+//! timestamps are from this node's clock. A follower replies after its own flush, and its time is when that
+//! response arrived here.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -17,7 +17,7 @@ use crate::{LogIndex, MemberId};
 /// The number of batches that are kept. At full load they cover a few seconds.
 const BATCHES_MAX: usize = 4_096;
 
-/// The times of one entry. All fields that end in `_us` are microseconds since `proposed`.
+/// The timestamps of one entry. All fields that end in `_us` are microseconds since `proposed`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EntryTrace {
     pub index: LogIndex,
@@ -25,13 +25,13 @@ pub struct EntryTrace {
     /// When the entry was submitted to the log, by this node's clock.
     pub proposed: Instant,
     pub flushed_us: Option<u64>,
-    /// For each follower: when its disk had the entry.
+    /// When each follower had persisted the entry.
     pub followers_us: Vec<(MemberId, u64)>,
     pub committed_us: Option<u64>,
     pub applied_us: Option<u64>,
 }
 
-/// The times of entries that were appended together.
+/// The timestamps of entries that were appended together.
 struct TimedBatch {
     first: LogIndex,
     last: LogIndex,
@@ -115,17 +115,17 @@ impl EntryTraces {
         }
     }
 
-    /// Returns the times of an entry, or None if it is too old or was not appended on this node.
-    pub(crate) fn of(&self, index: LogIndex) -> Option<EntryTrace> {
+    /// Returns the trace of an entry, or None if it is too old or was not appended on this node.
+    pub(crate) fn get(&self, index: LogIndex) -> Option<EntryTrace> {
         let batches = self.batches.lock();
         let batch = batches.iter().rev().find(|batch| batch.first <= index && index <= batch.last)?;
-        let since = |then: Instant| then.duration_since(batch.proposed).as_micros() as u64;
+        let since = |instant: Instant| instant.duration_since(batch.proposed).as_micros() as u64;
         Some(EntryTrace {
             index,
             term: batch.term,
             proposed: batch.proposed,
             flushed_us: batch.flushed.map(since),
-            followers_us: batch.followers.iter().map(|(id, then)| (*id, since(*then))).collect(),
+            followers_us: batch.followers.iter().map(|(id, instant)| (*id, since(*instant))).collect(),
             committed_us: batch.committed.map(since),
             applied_us: batch.applied.map(since),
         })
@@ -142,12 +142,12 @@ mod tests {
         traces.record_appended(1, 2, 1);
         traces.record_appended(3, 3, 1);
         traces.record_follower(2, 3);
-        let first = traces.of(1);
+        let first = traces.get(1);
         traces.record_follower(2, 3);
-        assert_eq!(traces.of(1), first);
+        assert_eq!(traces.get(1), first);
         assert_eq!(first.map(|trace| trace.followers_us.len()), Some(1));
-        assert_eq!(traces.of(3).map(|trace| trace.followers_us.len()), Some(1));
-        assert_eq!(traces.of(4), None);
+        assert_eq!(traces.get(3).map(|trace| trace.followers_us.len()), Some(1));
+        assert_eq!(traces.get(4), None);
     }
 
     #[test]
@@ -155,8 +155,8 @@ mod tests {
         let traces = EntryTraces::new(Instant::now);
         traces.record_appended(1, 5, 1);
         traces.record_appended(4, 4, 2);
-        assert_eq!(traces.of(4).map(|trace| trace.term), Some(2));
-        assert_eq!(traces.of(5), None);
+        assert_eq!(traces.get(4).map(|trace| trace.term), Some(2));
+        assert_eq!(traces.get(5), None);
     }
 
     #[test]
@@ -165,7 +165,7 @@ mod tests {
         for index in 1..=BATCHES_MAX as u64 + 1 {
             traces.record_appended(index, index, 1);
         }
-        assert_eq!(traces.of(1), None);
-        assert!(traces.of(2).is_some());
+        assert_eq!(traces.get(1), None);
+        assert!(traces.get(2).is_some());
     }
 }

@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::GroupId;
 use crate::consensus::convert::decode_membership;
-use crate::consensus::snapshot_head::{SnapshotHead, read_head, write_head};
+use crate::consensus::snapshot_header::{SnapshotHeader, read_header, write_header};
 use crate::messages::{Request, Response};
 use crate::network::frame::{FrameKind, put_frame, read_frame};
 
@@ -39,13 +39,13 @@ pub fn framed(body: &Bytes, is_response: bool) -> Vec<u8> {
 }
 
 /// Reads the header of a snapshot file.
-pub fn snapshot_head(mut bytes: &[u8]) {
-    drop(read_head(&mut bytes));
+pub fn snapshot_header(mut bytes: &[u8]) {
+    drop(read_header(&mut bytes));
 }
 
 /// Returns a valid header of a snapshot file.
-pub fn sample_snapshot_head() -> Vec<u8> {
-    let head = SnapshotHead { last: None, membership_id: None, membership: Bytes::new(), ids_max: 3 };
+pub fn sample_snapshot_header() -> Vec<u8> {
+    let header = SnapshotHeader { last: None, membership_id: None, membership: Bytes::new(), ids_max: 3 };
     let mut out = Vec::new();
-    write_head(&head, &[7; 16], &mut out).map(|()| out).unwrap_or_default()
+    write_header(&header, &[7; 16], &mut out).map(|()| out).unwrap_or_default()
 }

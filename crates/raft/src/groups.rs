@@ -60,7 +60,7 @@ mod tests {
     use crate::identity::{Identity, KnownPeers};
     use crate::membership::ClusterMembership;
     use crate::messages::Request;
-    use crate::network::hello::Credentials;
+    use crate::network::handshake::Credentials;
     use crate::network::listen::{PeerListener, listen};
     use crate::network::secrets::Secrets;
     use crate::network::tcp::TcpTransport;
@@ -75,44 +75,44 @@ mod tests {
 
     fn credentials(node: MemberId) -> Credentials {
         let identity = Identity { cluster: [7; 16], node, incarnation: node, initial_member: true };
-        let met = Arc::new(KnownPeers::load(None).unwrap());
-        let cluster_membership = Arc::new(ClusterMembership::new(identity, met));
-        let secrets = Secrets::of(&["secret"], false);
+        let known_peers = Arc::new(KnownPeers::load(None).unwrap());
+        let cluster_membership = Arc::new(ClusterMembership::new(identity, known_peers));
+        let secrets = Secrets::new(&["secret"], false);
         Credentials { cluster_membership, secrets, tls: None }
     }
 
     #[tokio::test]
-    async fn a_request_for_a_group_that_is_not_open_is_rejected_and_its_connection_stays() {
+    async fn a_request_for_a_closed_group_is_rejected_without_disconnecting() {
         // Node 2 serves only the system group.
         let others = Groups::default().peer_handler();
         let peer_handler: PeerHandler = Arc::new(move |from, group, request| match group {
-            GroupId::SYSTEM => Box::pin(ready(Response::Space { has_space: true }.encode())),
+            GroupId::SYSTEM => Box::pin(ready(Response::DiskSpace { has_space: true }.encode())),
             _ => others(from, group, request),
         });
-        let ended = Arc::new(AtomicUsize::new(0));
-        let counter = Arc::clone(&ended);
-        let reception = PeerListener {
+        let closed = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&closed);
+        let context = PeerListener {
             credentials: credentials(2),
             peer_handler,
             streams: Arc::new(NoStreams),
-            lost: Arc::new(move |_| {
+            on_peer_lost: Arc::new(move |_| {
                 counter.fetch_add(1, Ordering::Relaxed);
             }),
         };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = NodeAddress { peer: listener.local_addr().unwrap().to_string(), ..Default::default() };
-        tokio::spawn(listen(listener, reception));
+        tokio::spawn(listen(listener, context));
         let timeout = Duration::from_secs(10);
         let transport = TcpTransport::new(credentials(1), BTreeMap::new(), &BTreeMap::new(), timeout);
-        transport.keep(GroupId::SYSTEM, &BTreeMap::from([(2, address)]));
-        let ask = |group| {
-            let request = GroupRequest { group, bytes: Request::Space.encode() };
+        transport.set_members(GroupId::SYSTEM, &BTreeMap::from([(2, address)]));
+        let send = |group| {
+            let request = GroupRequest { group, bytes: Request::DiskSpace.encode() };
             let call = transport.call(2, Channel::Heartbeat, request, timeout);
             async move { Response::decode(call.await.unwrap()).unwrap() }
         };
-        let rejection = ask(GroupId(7)).await;
+        let rejection = send(GroupId(7)).await;
         assert_eq!(rejection, Response::Rejected("Raft group 7 is not open on this node".into()));
-        assert_eq!(ask(GroupId::SYSTEM).await, Response::Space { has_space: true });
-        assert_eq!(ended.load(Ordering::Relaxed), 0, "the connection was closed");
+        assert_eq!(send(GroupId::SYSTEM).await, Response::DiskSpace { has_space: true });
+        assert_eq!(closed.load(Ordering::Relaxed), 0, "the connection was closed");
     }
 }

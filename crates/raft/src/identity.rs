@@ -3,12 +3,12 @@
 //!
 //! The file `IDENTITY` contains magic bytes, a version, the cluster id, the node id, the incarnation, whether
 //! the node is an initial member of its cluster, and a CRC32C. The incarnation is a random number that is
-//! generated at first startup and identifies the data directory. (The incarnation in forwarding keys is
-//! another number, which grows with each start.) A node that lost its disk comes back with another
-//! incarnation. Its peers remember the old one and reject the node, because it has lost its vote and could
-//! help to elect a leader that lacks committed entries. The file `PEERS` contains the incarnations of all
-//! known peers. The file `LOCK` prevents two processes from using one directory. The file `REFUSED` marks a
-//! directory that has replaced a lost one.
+//! generated at first startup and identifies the data directory. (The incarnation in forwarding keys is a
+//! separate number, which increases with each start.) A node that lost its disk returns with a different
+//! incarnation. Its peers have recorded the old one and reject the node, because it has lost its vote and
+//! could help to elect a leader that lacks committed entries. The file `PEERS` contains the incarnations of
+//! all known peers. The file `LOCK` prevents two processes from using one directory. The file `REJECTED_MARKER` marks
+//! a directory that has replaced a lost one.
 //!
 //! The version of `IDENTITY` applies to the whole directory. A program that changes the format of any file in
 //! it must raise it. A directory that the program cannot read is then rejected here, before anything else in
@@ -26,13 +26,13 @@ use samyama_bytes::{SealError, WriteBytes, open_sealed, sealed, to_borsh};
 use uuid::Uuid;
 
 use crate::config::ROCKSDB_FILE;
-use crate::disk::{Disk, Disks, read_whole, write_atomically};
+use crate::disk::{Disk, Disks, read_file, write_atomically};
 use crate::{ClusterId, MemberId, NodeConfig};
 
 const IDENTITY_MAGIC: &[u8; 8] = b"SAMYNODE";
 const PEERS_MAGIC: &[u8; 8] = b"SAMYKNWN";
 const VERSION: u16 = 6;
-const REFUSED: &str = "REFUSED";
+const REJECTED_MARKER: &str = "REFUSED";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Identity {
@@ -47,13 +47,13 @@ pub(crate) struct Identity {
 impl Identity {
     /// Returns the identity of a new directory. The cluster's id is computed from its initial members, so
     /// that all of them know it without coordination.
-    pub(crate) fn first(config: &NodeConfig, incarnation: u64) -> Identity {
-        let cluster = config.joins.unwrap_or_else(|| Self::founded(config));
+    pub(crate) fn new(config: &NodeConfig, incarnation: u64) -> Identity {
+        let cluster = config.joins.unwrap_or_else(|| Self::derive_cluster_id(config));
         Identity { cluster, node: config.node_id, incarnation, initial_member: config.joins.is_none() }
     }
 
     /// Computes the id of a new cluster from its initial members.
-    fn founded(config: &NodeConfig) -> ClusterId {
+    fn derive_cluster_id(config: &NodeConfig) -> ClusterId {
         let mut cluster = [0; 16];
         for (position, half) in cluster.chunks_mut(8).enumerate() {
             let mut hash = 0xCBF2_9CE4_8422_2325_u64 ^ position as u64;
@@ -78,16 +78,16 @@ impl Identity {
     ) -> io::Result<Identity> {
         let disk = &*disks.root;
         let names = disk.list()?;
-        if names.iter().any(|name| name == REFUSED) {
-            return Err(reject(why_rejected(disk, config.node_id)));
+        if names.iter().any(|name| name == REJECTED_MARKER) {
+            return Err(reject(rejection_message(disk, config.node_id)));
         }
         let has_log = has_log(disks)?;
         let has_snapshot = disks.snapshots.list()?.iter().any(|name| name.starts_with("snap-"));
         // Peers are recorded, snapshots are written and other groups are opened only when there is a log.
         let had_log = has_snapshot || names.iter().any(|name| name == "PEERS" || name == "groups");
         if names.iter().any(|name| name == "IDENTITY") {
-            let identity = Self::decode(&read_whole(disk, "IDENTITY")?)
-                .map_err(|what| reject(format!("{}: {what}", disk.describe("IDENTITY"))))?;
+            let identity = Self::decode(&read_file(disk, "IDENTITY")?)
+                .map_err(|message| reject(format!("{}: {message}", disk.describe("IDENTITY"))))?;
             if identity.node != config.node_id {
                 return Err(reject(format!(
                     "{} belongs to node {}, but this is node {} (node.id): give the node its own directory",
@@ -98,10 +98,10 @@ impl Identity {
             }
             if !has_log && !had_log {
                 // The configuration may have been corrected since the first attempt. The incarnation is new,
-                // so that the peers reject this node if it has had a log after all.
+                // so that the peers reject this node if it did have a log.
                 let is_configured = identity.initial_member || config.joins.is_some();
                 let blank = if is_configured {
-                    Identity::first(config, incarnation)
+                    Identity::new(config, incarnation)
                 } else {
                     Identity { incarnation, ..identity }
                 };
@@ -112,11 +112,11 @@ impl Identity {
                     "{} belongs to cluster {}, but this node is configured to join another: give it an \
                      empty directory",
                     disk.describe(""),
-                    identity.cluster_text()
+                    identity.cluster_uuid()
                 )));
             }
             if !has_log {
-                return Err(log_lost(disks));
+                return Err(lost_log_error(disks));
             }
             return Ok(identity);
         }
@@ -127,7 +127,7 @@ impl Identity {
                 disk.describe("IDENTITY")
             )));
         }
-        let identity = Identity::first(config, incarnation);
+        let identity = Identity::new(config, incarnation);
         identity.write(disk)?;
         Ok(identity)
     }
@@ -137,7 +137,7 @@ impl Identity {
     /// # Errors
     /// When it is corrupt.
     pub(crate) fn read(content: &[u8]) -> io::Result<Identity> {
-        Self::decode(content).map_err(|what| reject(format!("IDENTITY: {what}")))
+        Self::decode(content).map_err(|message| reject(format!("IDENTITY: {message}")))
     }
 
     pub(crate) fn write(&self, disk: &dyn Disk) -> io::Result<()> {
@@ -149,10 +149,10 @@ impl Identity {
     }
 
     fn decode(bytes: &[u8]) -> Result<Identity, String> {
-        const NONE: &str =
+        const INVALID: &str =
             "invalid or corrupt identity file: restore it from a copy, or use an empty directory";
         let content = open_sealed(IDENTITY_MAGIC, VERSION, bytes).map_err(|error| match error {
-            SealError::Magic => NONE.into(),
+            SealError::Magic => INVALID.into(),
             SealError::Checksum => {
                 "checksum mismatch: restore it from a copy, or use an empty directory and a new id".into()
             }
@@ -162,7 +162,7 @@ impl Identity {
                  new directory"
             ),
         })?;
-        borsh::from_slice(content).map_err(|_| NONE.into())
+        borsh::from_slice(content).map_err(|_| INVALID.into())
     }
 
     /// Returns the cluster id and the node id, which every segment of the log contains.
@@ -174,7 +174,7 @@ impl Identity {
     }
 
     /// Formats the cluster id for display.
-    pub(crate) fn cluster_text(&self) -> String {
+    pub(crate) fn cluster_uuid(&self) -> String {
         Uuid::from_bytes(self.cluster).to_string()
     }
 }
@@ -182,18 +182,18 @@ impl Identity {
 /// Marks the directory of a node that bootstrapped a new cluster after losing its disk, so that it does not
 /// start again. Returns the message for the operator.
 pub(crate) fn mark_rejected(disk: &dyn Disk, node: MemberId) -> String {
-    let why = why_rejected(disk, node);
-    match write_atomically(disk, REFUSED, why.as_bytes()) {
-        Ok(()) => why,
-        Err(error) => format!("{why} (the file could not be written: {error})"),
+    let reason = rejection_message(disk, node);
+    match write_atomically(disk, REJECTED_MARKER, reason.as_bytes()) {
+        Ok(()) => reason,
+        Err(error) => format!("{reason} (the file could not be written: {error})"),
     }
 }
 
-fn why_rejected(disk: &dyn Disk, node: MemberId) -> String {
+fn rejection_message(disk: &dyn Disk, node: MemberId) -> String {
     format!(
         "{}: a member of a cluster with the same secret reports that {}. Data written to this directory is \
          not in that cluster",
-        disk.describe(REFUSED),
+        disk.describe(REJECTED_MARKER),
         KnownPeers::disk_changed_message(node)
     )
 }
@@ -204,7 +204,7 @@ pub(crate) fn has_log(disks: &Disks) -> io::Result<bool> {
 }
 
 /// Returns the error for a node that has lost its log.
-pub(crate) fn log_lost(disks: &Disks) -> io::Error {
+pub(crate) fn lost_log_error(disks: &Disks) -> io::Error {
     reject(format!(
         "{} no longer contains a log: the node has lost its vote and cannot continue under its id. Restore \
          the directory, or remove the node from the cluster and add a new one with a new id and an empty \
@@ -224,8 +224,8 @@ pub fn parse_cluster_id(text: &str) -> Result<ClusterId, String> {
     }
 }
 
-fn reject(what: String) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, what)
+fn reject(message: String) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
 /// The lock on a data directory. A process holds it for as long as it uses the directory.
@@ -250,18 +250,19 @@ impl DirectoryLock {
     ///
     /// # Errors
     /// When another process holds the lock.
-    pub(crate) fn take(directory: &Path) -> io::Result<DirectoryLock> {
+    pub(crate) fn acquire(directory: &Path) -> io::Result<DirectoryLock> {
         let path = directory.join("LOCK");
-        let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
+        let with_path =
+            |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
         let opened = Directory::create(directory).map_err(|error| {
-            let why = if directory.symlink_metadata().is_ok() && !directory.is_dir() {
+            let reason = if directory.symlink_metadata().is_ok() && !directory.is_dir() {
                 "the path exists but is not a directory".to_owned()
             } else {
                 format!("could not create the directory: {error}")
             };
-            io::Error::new(error.kind(), format!("{}: {why}", directory.display()))
+            io::Error::new(error.kind(), format!("{}: {reason}", directory.display()))
         })?;
-        let file = opened.open_or_create("LOCK").map_err(named)?;
+        let file = opened.open_or_create("LOCK").map_err(with_path)?;
         rustix::fs::flock(&file, rustix::fs::FlockOperation::NonBlockingLockExclusive).map_err(|_| {
             io::Error::new(
                 io::ErrorKind::AlreadyExists,
@@ -292,7 +293,7 @@ impl KnownPeers {
         if let Some(disk) = &disk
             && disk.list()?.iter().any(|name| name == "PEERS")
         {
-            let bytes = read_whole(&**disk, "PEERS")?;
+            let bytes = read_file(&**disk, "PEERS")?;
             let corrupt = || Self::unusable(&**disk, "corrupt");
             let content = open_sealed(PEERS_MAGIC, VERSION, &bytes).map_err(|_| corrupt())?;
             known = borsh::from_slice(content).map_err(|_| corrupt())?;
@@ -300,9 +301,9 @@ impl KnownPeers {
         Ok(KnownPeers { disk, known: Mutex::new(known) })
     }
 
-    fn unusable(disk: &dyn Disk, what: &str) -> io::Error {
+    fn unusable(disk: &dyn Disk, message: &str) -> io::Error {
         reject(format!(
-            "{}: {what}. Without it, this node would accept a member that has lost its disk. Restore the file from a copy of \
+            "{}: {message}. Without it, this node would accept a member that has lost its disk. Restore the file from a copy of \
              this directory, or replace the node (samyama cluster replace)",
             disk.describe("PEERS")
         ))
@@ -333,7 +334,7 @@ impl KnownPeers {
         self.known.lock().is_empty()
     }
 
-    /// Returns the message for a node that comes back with another incarnation.
+    /// Returns the message for a node that reconnects with a different incarnation.
     pub(crate) fn disk_changed_message(node: MemberId) -> String {
         format!(
             "node {node} previously connected with a different disk. A node that lost its disk has also \
@@ -343,7 +344,7 @@ impl KnownPeers {
     }
 
     /// Returns the incarnation with which the node was first seen.
-    pub(crate) fn of(&self, node: MemberId) -> Option<u64> {
+    pub(crate) fn get(&self, node: MemberId) -> Option<u64> {
         self.known.lock().get(&node).copied()
     }
 
@@ -383,17 +384,17 @@ mod tests {
 
     #[test]
     fn identity_round_trips_and_corruption_is_detected() {
-        let whole = IDENTITY.encode();
-        assert_eq!(Identity::decode(&whole).unwrap(), IDENTITY);
-        for len in 0..whole.len() {
-            Identity::decode(&whole[..len]).unwrap_err();
+        let encoded = IDENTITY.encode();
+        assert_eq!(Identity::decode(&encoded).unwrap(), IDENTITY);
+        for len in 0..encoded.len() {
+            Identity::decode(&encoded[..len]).unwrap_err();
         }
-        for at in 0..whole.len() {
-            let mut corrupted = whole.clone();
+        for at in 0..encoded.len() {
+            let mut corrupted = encoded.clone();
             corrupted[at] ^= 0x10;
             Identity::decode(&corrupted).unwrap_err();
         }
-        let longer = with_checksum([&whole[..whole.len() - 4], &[0]].concat());
+        let longer = with_checksum([&encoded[..encoded.len() - 4], &[0]].concat());
         assert!(Identity::decode(&longer).unwrap_err().contains("corrupt identity file"));
     }
 
@@ -402,8 +403,8 @@ mod tests {
         // Version 1 did not contain whether the node is an initial member.
         let mut earlier = IDENTITY.encode()[..42].to_vec();
         earlier[8] = 1;
-        let why = Identity::decode(&with_checksum(earlier)).unwrap_err();
-        assert!(why.contains("has format version 1, but this program reads 6"), "{why}");
-        assert!(why.contains("samyama backup"), "{why}");
+        let reason = Identity::decode(&with_checksum(earlier)).unwrap_err();
+        assert!(reason.contains("has format version 1, but this program reads 6"), "{reason}");
+        assert!(reason.contains("samyama backup"), "{reason}");
     }
 }

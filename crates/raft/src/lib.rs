@@ -1,7 +1,7 @@
-//! Consensus: the log in disk, the transport between nodes, membership, linearizable read indexes and
+//! Consensus: the on-disk log, the transport between nodes, membership, linearizable read indexes and
 //! leadership.
 //!
-//! This is the only crate that uses openraft. Its public API shows one item of openraft: the runtime trait
+//! This is the only crate that uses openraft. Its public API exposes one openraft item: the runtime trait
 //! inside [`Runtime`]. The crate knows nothing about graphs: a proposal is bytes, and the replicated state
 //! machine is a boxed [`StateMachine`].
 //!
@@ -16,7 +16,7 @@
 //! - [`RaftProcess`]: what all groups of a node share: the data directory and the sockets.
 //!
 //! Everything up to [`replicas`] is generic over the [`Runtime`]. A simulation can therefore run it in
-//! virtual time, on disks and its own network (a [`MemberEnvironment`]).
+//! virtual time, on its own disks and network (a [`MemberEnvironment`]).
 
 mod config;
 mod consensus;
@@ -40,7 +40,7 @@ mod replica_records;
 pub mod replicas;
 mod runtime;
 pub mod salvage;
-mod starting;
+mod startup;
 mod state_machine;
 mod threads;
 pub mod types;
@@ -58,7 +58,7 @@ pub use member::environment::MemberEnvironment;
 pub use network::stream::StreamHandler;
 pub use process::RaftProcess;
 pub use runtime::{Runtime, Tokio};
-pub use starting::{StartGuard, StartProgress, StartState, StartStep};
+pub use startup::{StartupGuard, StartupProgress, StartupState, StartupStep};
 pub use state_machine::{
     Applied, CommittedEntry, Decode, Fingerprints, FreesSpace, SnapshotSource, StagedState, StateMachine,
 };

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
-use crate::disk::{Disk, RealDisk, read_whole};
+use crate::disk::{Disk, RealDisk, read_file};
 use crate::identity::{DirectoryLock, Identity};
 use crate::log::{LogOptions, LogRecord, RaftLogBackend, Recovered, WriteError};
 use crate::member::environment::open_backend;
@@ -22,8 +22,8 @@ pub(crate) const OFFLINE_OPTIONS: LogOptions =
 /// # Errors
 /// When the directory is in use, its log is corrupt, or the disk fails. The old log is then left intact.
 pub fn move_log(data: &Path, to: LogStore) -> io::Result<Option<u64>> {
-    let _lock = DirectoryLock::take(data)?;
-    let owner = Identity::read(&read_whole(&RealDisk::new(data)?, "IDENTITY")?)?.owner();
+    let _lock = DirectoryLock::acquire(data)?;
+    let owner = Identity::read(&read_file(&RealDisk::new(data)?, "IDENTITY")?)?.owner();
     let (old, new) = (data.join("log"), data.join("log.part"));
     let Some(from) = LogStore::in_directory(&old)? else {
         return Err(io::Error::new(io::ErrorKind::NotFound, format!("{}: there is no log", old.display())));
@@ -66,7 +66,7 @@ pub(crate) fn write_group(
             batch.push((group, record));
         }
         log.write(&batch)
-            .map_err(|(WriteError::NoSpace(why) | WriteError::Failed(why))| io::Error::other(why))?;
+            .map_err(|(WriteError::NoSpace(reason) | WriteError::Failed(reason))| io::Error::other(reason))?;
     }
     Ok(())
 }
@@ -80,11 +80,12 @@ fn copy(
     let mut entries = 0;
     for (group, found) in &recovered.groups {
         let state = found.vote.map(LogRecord::Vote).into_iter();
-        let state = state.chain(found.ledger.purged().map(LogRecord::PurgeUpTo));
+        let state = state.chain(found.entry_index.purged().map(LogRecord::PurgeUpTo));
         write_group(target, *group, state)?;
-        let (mut next, end) = (found.ledger.first_index(), found.ledger.last().map_or(0, |id| id.index + 1));
+        let (mut next, end) =
+            (found.entry_index.first_index(), found.entry_index.last().map_or(0, |id| id.index + 1));
         while next < end {
-            let part = reader.read(*group, found.ledger.find(&(next..end), BATCH_BYTES as usize))?;
+            let part = reader.read(*group, found.entry_index.find(&(next..end), BATCH_BYTES as usize))?;
             let Some(last) = part.last() else {
                 return Err(io::Error::other(format!("entry {next} of Raft group {group} is missing")));
             };

@@ -18,7 +18,7 @@
 //!
 //! Each group has a membership, because each has its own members. The connections to peers consult the
 //! membership of the system group, whose members are the members of the cluster. A member can leave another
-//! group and come back to it under its id, because it keeps its replica or a tombstone meanwhile
+//! group and rejoin it under its id, because it keeps its replica or a tombstone meanwhile
 //! ([`crate::replicas`]).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,8 +38,8 @@ pub(crate) struct ClusterMembership {
     /// The identity of this node.
     me: Identity,
     /// The peers seen so far.
-    met: Arc<KnownPeers>,
-    /// Whether a removed member can come back under its id.
+    known_peers: Arc<KnownPeers>,
+    /// Whether a removed member can rejoin with the same id.
     may_rejoin: bool,
     state: Mutex<MembershipTable>,
     /// Notified when this node learns that it has bootstrapped a new cluster in place of a member that has
@@ -54,16 +54,16 @@ struct MembershipTable {
     /// The highest id that was ever in a committed membership.
     ids_max: MemberId,
     /// The members in the newest membership in the log, committed or not.
-    named: BTreeSet<MemberId>,
-    /// Whether this node is the only voter in the newest membership in the log. Then nobody can have been added
-    /// without its knowledge.
+    effective: BTreeSet<MemberId>,
+    /// Whether this node is the only voter in the newest membership in the log. Then no node can have been
+    /// added without its knowledge.
     is_sole_voter: bool,
     /// The incarnations in all memberships seen so far. An incarnation is a fact about a disk, so it is true
     /// even if the entry is never committed.
     incarnations: BTreeMap<MemberId, u64>,
-    /// The nodes at whose address another incarnation responded to the last call.
+    /// The nodes whose last response came from a different incarnation.
     rejected: BTreeSet<MemberId>,
-    /// The message of a peer which knows that this node was removed.
+    /// The message from a peer that reported this node's removal.
     removal: Option<String>,
 }
 
@@ -75,7 +75,7 @@ pub(crate) enum SenderStatus {
     NonMember,
     /// The node has a higher id than every member so far. It may be a member whose addition has not reached
     /// this node yet, for example because this node was offline.
-    Later,
+    MaybeMember,
     /// This node does not know any member yet, because it waits to be added itself.
     Unknown,
 }
@@ -88,27 +88,33 @@ pub(crate) enum PeerRejection {
 }
 
 impl PeerRejection {
-    pub(crate) fn why(self) -> String {
+    pub(crate) fn into_message(self) -> String {
         match self {
-            PeerRejection::Removed(why) | PeerRejection::Other(why) => why,
+            PeerRejection::Removed(reason) | PeerRejection::Other(reason) => reason,
         }
     }
 }
 
 impl ClusterMembership {
-    pub(crate) fn new(me: Identity, met: Arc<KnownPeers>) -> Self {
-        ClusterMembership { me, met, may_rejoin: false, state: Mutex::default(), wiped: Notify::new() }
+    pub(crate) fn new(me: Identity, known_peers: Arc<KnownPeers>) -> Self {
+        ClusterMembership {
+            me,
+            known_peers,
+            may_rejoin: false,
+            state: Mutex::default(),
+            wiped: Notify::new(),
+        }
     }
 
     /// Creates the membership of a group other than `system`. `is_initial_member` indicates whether this node
     /// is one of the initial members of the group.
-    pub(crate) fn of_group(&self, is_initial_member: bool) -> Self {
+    pub(crate) fn for_group(&self, is_initial_member: bool) -> Self {
         let me = Identity { initial_member: is_initial_member, ..self.me };
-        ClusterMembership { may_rejoin: true, ..Self::new(me, Arc::clone(&self.met)) }
+        ClusterMembership { may_rejoin: true, ..Self::new(me, Arc::clone(&self.known_peers)) }
     }
 
     /// Returns whether a new member may have this id.
-    pub(crate) fn is_free(&self, id: MemberId) -> bool {
+    pub(crate) fn is_available(&self, id: MemberId) -> bool {
         self.may_rejoin || id > self.ids_max()
     }
 
@@ -119,7 +125,7 @@ impl ClusterMembership {
     /// Records a membership in the log or in a snapshot, committed or not.
     pub(crate) fn record_known(&self, membership: &Membership<MemberId, MemberRecord>) {
         let mut state = self.state.lock();
-        state.named = membership.nodes().map(|(id, _)| *id).collect();
+        state.effective = membership.nodes().map(|(id, _)| *id).collect();
         state.is_sole_voter = membership.voter_ids().eq([self.me.node]);
         for (id, record) in membership.nodes().filter(|(_, record)| record.incarnation != 0) {
             state.incarnations.insert(*id, record.incarnation);
@@ -150,7 +156,7 @@ impl ClusterMembership {
         if id == self.me.node {
             return Some(self.me.incarnation);
         }
-        self.logged_incarnation(id).or_else(|| self.met.of(id))
+        self.logged_incarnation(id).or_else(|| self.known_peers.get(id))
     }
 
     /// Returns the incarnation that the log names for a node.
@@ -158,14 +164,15 @@ impl ClusterMembership {
         self.state.lock().incarnations.get(&id).copied()
     }
 
-    /// Records which incarnation an authenticated caller expects of the node `to`; 0 stands for any.
+    /// Records which incarnation an authenticated caller expects of the node `to`; 0 means any.
     ///
     /// Only a node that has always been standalone trusts the caller. Every other node needs peers to serve
     /// clients, and they check its incarnation. So a caller from an abandoned cluster cannot stop a member of
     /// a healthy one.
     pub(crate) fn record_expected(&self, to: MemberId, expected: u64) {
-        let was_always_alone = self.me.initial_member && self.others().is_empty() && self.met.is_empty();
-        if was_always_alone && to == self.me.node && ![0, self.me.incarnation].contains(&expected) {
+        let was_always_standalone =
+            self.me.initial_member && self.others().is_empty() && self.known_peers.is_empty();
+        if was_always_standalone && to == self.me.node && ![0, self.me.incarnation].contains(&expected) {
             self.wiped.notify_one();
         }
     }
@@ -191,18 +198,18 @@ impl ClusterMembership {
     /// When the file is lost, or cannot be written.
     pub(crate) fn require_peers_file(&self, initial_ids: usize) -> std::io::Result<()> {
         if self.me.initial_member && initial_ids > 1 && self.membership_state() == MembershipState::Waiting {
-            return self.met.create();
+            return self.known_peers.create();
         }
-        self.others().into_iter().try_for_each(|id| self.check_not_forgotten(id))
+        self.others().into_iter().try_for_each(|id| self.check_peers_file(id))
     }
 
     /// Checks that the incarnation of a node cannot have been lost with the file `PEERS`.
-    fn check_not_forgotten(&self, id: MemberId) -> std::io::Result<()> {
+    fn check_peers_file(&self, id: MemberId) -> std::io::Result<()> {
         let needs_file = self.me.initial_member && self.is_member(id) && self.incarnation(id).is_none();
-        if needs_file { self.met.require_file() } else { Ok(()) }
+        if needs_file { self.known_peers.require_file() } else { Ok(()) }
     }
 
-    /// Returns whether the node was removed, by the committed log. This is final.
+    /// Returns whether the committed log shows that the node was permanently removed.
     pub(crate) fn was_removed(&self, id: MemberId) -> bool {
         !self.may_rejoin && self.state.lock().was_removed(id)
     }
@@ -222,19 +229,19 @@ impl ClusterMembership {
         let state = self.state.lock();
         if state.is_member(id) {
             SenderStatus::Member
-        } else if state.named.is_empty() && state.members.is_empty() {
+        } else if state.effective.is_empty() && state.members.is_empty() {
             SenderStatus::Unknown
         } else if state.is_sole_voter || (!self.may_rejoin && state.was_removed(id)) {
             SenderStatus::NonMember
         } else {
-            SenderStatus::Later
+            SenderStatus::MaybeMember
         }
     }
 
     /// Returns all other members that this node knows.
     pub(crate) fn others(&self) -> BTreeSet<MemberId> {
         let state = self.state.lock();
-        state.members.union(&state.named).copied().filter(|id| *id != self.me.node).collect()
+        state.members.union(&state.effective).copied().filter(|id| *id != self.me.node).collect()
     }
 
     /// Checks whether this node may communicate with a peer that has connected to it.
@@ -273,18 +280,18 @@ impl ClusterMembership {
             None => {
                 // Consensus can call a peer before the start is rejected, and that must not create a new
                 // file.
-                self.check_not_forgotten(id).map_err(|error| PeerRejection::Other(error.to_string()))?;
-                self.met.check(id, incarnation).map_err(PeerRejection::Other)
+                self.check_peers_file(id).map_err(|error| PeerRejection::Other(error.to_string()))?;
+                self.known_peers.check(id, incarnation).map_err(PeerRejection::Other)
             }
         }
     }
 
     /// Records that a peer reported that this node was removed. The peer knows it from the committed log.
-    pub(crate) fn record_removal(&self, what: &str) {
+    pub(crate) fn record_removal(&self, message: &str) {
         let mut state = self.state.lock();
         if state.removal.is_none() {
-            tracing::error!("this node was removed: {what}");
-            state.removal = Some(what.to_owned());
+            tracing::error!("this node was removed: {message}");
+            state.removal = Some(message.to_owned());
         }
     }
 
@@ -299,14 +306,14 @@ impl ClusterMembership {
                 self.me.node
             ));
         }
-        let is_named = state.members.contains(&self.me.node) || state.named.contains(&self.me.node);
-        if is_named { MembershipState::Member } else { MembershipState::Waiting }
+        let is_listed = state.members.contains(&self.me.node) || state.effective.contains(&self.me.node);
+        if is_listed { MembershipState::Member } else { MembershipState::Waiting }
     }
 }
 
 impl MembershipTable {
     fn is_member(&self, id: MemberId) -> bool {
-        self.members.contains(&id) || self.named.contains(&id)
+        self.members.contains(&id) || self.effective.contains(&id)
     }
 
     fn was_removed(&self, id: MemberId) -> bool {
@@ -334,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn a_removed_node_stays_removed_and_a_later_one_is_not_taken_for_it() {
+    fn removal_is_permanent_and_does_not_affect_higher_ids() {
         let cluster_membership = cluster_membership(1);
         assert_eq!(cluster_membership.membership_state(), MembershipState::Waiting);
         assert_eq!(cluster_membership.check(4, 5), Ok(()), "an unknown node may be joining");
@@ -342,7 +349,7 @@ mod tests {
         assert_eq!(cluster_membership.membership_state(), MembershipState::Member);
         cluster_membership.record_committed(&membership(&[(1, 0), (2, 0)]));
         assert!(
-            matches!(cluster_membership.check(3, 1), Err(PeerRejection::Removed(why)) if why.contains("(4 or higher)"))
+            matches!(cluster_membership.check(3, 1), Err(PeerRejection::Removed(reason)) if reason.contains("(4 or higher)"))
         );
         assert_eq!(cluster_membership.check(4, 5), Ok(()));
         assert!(
@@ -379,7 +386,7 @@ mod tests {
         let senders = [2, 3, 4, 5].map(|id| cluster_membership.sender(id));
         assert_eq!(
             senders,
-            [SenderStatus::Member, SenderStatus::NonMember, SenderStatus::Member, SenderStatus::Later]
+            [SenderStatus::Member, SenderStatus::NonMember, SenderStatus::Member, SenderStatus::MaybeMember]
         );
         cluster_membership.record_committed(&membership(&[(1, 0)]));
         assert_eq!(
@@ -398,7 +405,7 @@ mod tests {
         assert_eq!(cluster_membership.incarnation(2), Some(6));
         assert_eq!(cluster_membership.check(2, 6), Ok(()));
         assert!(
-            matches!(cluster_membership.check(2, 5), Err(PeerRejection::Other(why)) if why.contains("a different disk"))
+            matches!(cluster_membership.check(2, 5), Err(PeerRejection::Other(reason)) if reason.contains("a different disk"))
         );
         assert_eq!(cluster_membership.incarnation(1), Some(9), "its own");
     }

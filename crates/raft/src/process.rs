@@ -23,7 +23,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
-use crate::disk::measured::{MeasuredDisk, Meters};
+use crate::disk::instrumented::{DiskMetrics, InstrumentedDisk};
 use crate::disk::real::make_private;
 use crate::disk::{Disk, Disks, RealDisk};
 use crate::groups::Groups;
@@ -33,9 +33,9 @@ use crate::limits::LOG_CLOSE_TIMEOUT;
 use crate::log::NodeLog;
 use crate::member::Member;
 use crate::member::environment::{MemberEnvironment, open_log};
-use crate::member::failover::is_gone;
+use crate::member::failover::has_exited;
 use crate::membership::ClusterMembership;
-use crate::network::hello::Credentials;
+use crate::network::handshake::Credentials;
 use crate::network::listen::{OnPeerLost, PeerListener, listen};
 use crate::network::secrets::Secrets;
 use crate::network::tcp::TcpTransport;
@@ -43,7 +43,7 @@ use crate::network::{PeerStream, Transport};
 use crate::replica_records::RecordFile;
 use crate::replicas::{GroupDisks, ReplicaHost, Replicas};
 use crate::runtime::Tokio;
-use crate::starting::{StartProgress, StartStep};
+use crate::startup::{StartupProgress, StartupStep};
 use crate::{GroupId, MemberId, MembershipState, NodeConfig, StateMachine, StreamHandler};
 
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -88,13 +88,13 @@ struct ProcessState {
     streams: Arc<dyn StreamHandler>,
     /// The socket for peers, until the system group is open. Peers that connect before then have to wait.
     listener: Mutex<Option<TcpListener>>,
-    /// The tasks that accept connections, read the secret file again, and stop a wiped node.
+    /// The tasks that accept connections, reload the secret file, and stop a wiped node.
     tasks: Mutex<Vec<AbortHandle>>,
     /// Metrics for log syncs and startup.
-    meters: Meters,
+    metrics: DiskMetrics,
     /// The log of all groups. None until the system group is opened.
     log: Mutex<Option<NodeLog>>,
-    /// The lock on the data directory, until nothing is written there any more.
+    /// The lock on the data directory, held until all writes are complete.
     lock: Mutex<Option<DirectoryLock>>,
     /// The runtime on which the tasks of all groups run.
     runtime: Handle,
@@ -103,14 +103,14 @@ struct ProcessState {
 /// The directory `groups`, which has a directory for each group but the system group.
 struct GroupDirectories {
     data: Arc<Directory>,
-    starting: Arc<StartProgress>,
+    startup: Arc<StartupProgress>,
 }
 
 impl GroupDisks for GroupDirectories {
     fn open(&self, group: GroupId) -> io::Result<Arc<dyn Disk>> {
-        let own = open_disk(&open_disk(&self.data, "groups")?.0, &group.to_string())?;
-        let meters = Meters { starting: Arc::clone(&self.starting), ..Meters::default() };
-        Ok(Arc::new(MeasuredDisk::new(open_disk(&own.0, "snapshots")?, meters)))
+        let group_disk = open_disk(&open_disk(&self.data, "groups")?.0, &group.to_string())?;
+        let metrics = DiskMetrics { startup: Arc::clone(&self.startup), ..DiskMetrics::default() };
+        Ok(Arc::new(InstrumentedDisk::new(open_disk(&group_disk.0, "snapshots")?, metrics)))
     }
 
     fn remove(&self, group: GroupId) -> io::Result<()> {
@@ -126,7 +126,7 @@ impl GroupDisks for GroupDirectories {
 }
 
 /// Opens the directories of the process and of the system group, and creates them if they do not exist.
-fn open_disks(directory: &Arc<Directory>, meters: &Meters) -> io::Result<Disks> {
+fn open_disks(directory: &Arc<Directory>, metrics: &DiskMetrics) -> io::Result<Disks> {
     let data = directory.path();
     // Later changes of the permissions are the operator's choice. A volume may belong to another user, as with `fsGroup`
     // in Kubernetes.
@@ -135,31 +135,31 @@ fn open_disks(directory: &Arc<Directory>, meters: &Meters) -> io::Result<Disks> 
     {
         tracing::warn!("{}: could not restrict permissions: {error}", data.display());
     }
-    let log: Arc<dyn Disk> = Arc::new(MeasuredDisk::new(open_disk(directory, "log")?, meters.clone()));
-    // The histogram covers only the log, so the syncs of snapshots go to one that nobody reads.
-    let meters = Meters { starting: Arc::clone(&meters.starting), ..Meters::default() };
-    let snapshots = Arc::new(MeasuredDisk::new(open_disk(directory, "snapshots")?, meters));
+    let log: Arc<dyn Disk> = Arc::new(InstrumentedDisk::new(open_disk(directory, "log")?, metrics.clone()));
+    // The histogram covers only the log, so snapshot syncs go to an unused one.
+    let metrics = DiskMetrics { startup: Arc::clone(&metrics.startup), ..DiskMetrics::default() };
+    let snapshots = Arc::new(InstrumentedDisk::new(open_disk(directory, "snapshots")?, metrics));
     Ok(Disks { root: Arc::new(RealDisk(Arc::clone(directory))), log, snapshots })
 }
 
 /// Returns the size of all files of a directory.
-fn bytes_in(disk: &dyn Disk) -> io::Result<u64> {
+fn directory_bytes(disk: &dyn Disk) -> io::Result<u64> {
     disk.list()?.iter().map(|name| disk.open(name)?.len()).sum()
 }
 
 fn open_disk(parent: &Directory, name: &str) -> io::Result<RealDisk> {
-    let named = |error: io::Error| {
+    let with_path = |error: io::Error| {
         io::Error::new(error.kind(), format!("{}: {error}", parent.path().join(name).display()))
     };
-    Ok(RealDisk(Arc::new(parent.create_directory(name).map_err(named)?)))
+    Ok(RealDisk(Arc::new(parent.create_directory(name).map_err(with_path)?)))
 }
 
 /// Returns whether the configuration or the data directory implies other nodes. A secret counts, since it has
 /// no other use. Otherwise the peer port stays closed, to reduce the attack surface.
 fn expects_peers(config: &NodeConfig, identity: &Identity) -> bool {
-    let is_alone = config.members.len() <= 1 && identity.initial_member;
+    let is_standalone = config.members.len() <= 1 && identity.initial_member;
     let expects_others = config.secret_file.is_some() || config.allow_unauthenticated_peers;
-    config.directory.is_some() && (!is_alone || expects_others)
+    config.directory.is_some() && (!is_standalone || expects_others)
 }
 
 async fn bind(config: &NodeConfig) -> io::Result<TcpListener> {
@@ -172,16 +172,16 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     if config.directory.is_none() && config.members.len() > 1 {
         return Err(io::Error::other("only a standalone node can run in memory: set a data directory"));
     }
-    let lock = config.directory.as_deref().map(DirectoryLock::take).transpose()?;
-    let meters = Meters::default();
+    let lock = config.directory.as_deref().map(DirectoryLock::acquire).transpose()?;
+    let metrics = DiskMetrics::default();
     let directory = lock.as_ref().map(|lock| Arc::clone(&lock.directory));
-    let disks = directory.as_ref().map(|directory| open_disks(directory, &meters)).transpose()?;
+    let disks = directory.as_ref().map(|directory| open_disks(directory, &metrics)).transpose()?;
     let incarnation = rand::random::<u64>() | 1;
     let identity = match &disks {
         Some(disks) => Identity::load_or_create(disks, &config, incarnation)?,
-        None => Identity::first(&config, incarnation),
+        None => Identity::new(&config, incarnation),
     };
-    let met = Arc::new(KnownPeers::load(disks.as_ref().map(|disks| Arc::clone(&disks.root)))?);
+    let known_peers = Arc::new(KnownPeers::load(disks.as_ref().map(|disks| Arc::clone(&disks.root)))?);
     let promises = match &disks {
         Some(disks) => Arc::new(PromiseRecord::load(Arc::clone(&disks.root))?),
         None => Arc::default(),
@@ -189,14 +189,14 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     let records = disks.as_ref().map_or_else(|| Ok(RecordFile::in_memory()), RecordFile::load)?;
     let secrets = Arc::new(Secrets::load(&config)?);
     let listener = if expects_peers(&config, &identity) { Some(bind(&config).await?) } else { None };
-    let cluster_membership = Arc::new(ClusterMembership::new(identity, met));
+    let cluster_membership = Arc::new(ClusterMembership::new(identity, known_peers));
     let timeout = Duration::from_millis(config.election_timeout_ms_max);
-    let reading = tokio::spawn(Arc::clone(&secrets).watch()).abort_handle();
+    let reload_task = tokio::spawn(Arc::clone(&secrets).watch()).abort_handle();
     let credentials =
         Credentials { cluster_membership: Arc::clone(&cluster_membership), secrets, tls: config.tls.clone() };
     let transport = TcpTransport::new(credentials.clone(), config.dial.clone(), &config.members, timeout);
     let transport = Arc::new(transport);
-    transport.keep(GroupId::SYSTEM, &config.members);
+    transport.set_members(GroupId::SYSTEM, &config.members);
     let inner = ProcessState {
         config,
         directory,
@@ -210,8 +210,8 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
         records,
         streams,
         listener: Mutex::new(listener),
-        tasks: Mutex::new(vec![reading]),
-        meters,
+        tasks: Mutex::new(vec![reload_task]),
+        metrics,
         log: Mutex::default(),
         lock: Mutex::new(lock),
         runtime: Handle::current(),
@@ -228,7 +228,7 @@ impl ProcessState {
         }
         let opened = match &self.disks {
             Some(disks) => {
-                self.meters.starting.begin(StartStep::ReadsLog, bytes_in(&*disks.log)?);
+                self.metrics.startup.begin(StartupStep::ReadLog, directory_bytes(&*disks.log)?);
                 open_log::<Tokio>(disks, &self.cluster_membership, &self.config)?
             }
             None => NodeLog::in_memory(),
@@ -246,7 +246,7 @@ impl ProcessState {
             Arc::clone(&self.cluster_membership),
             transport,
         );
-        environment.starting = Arc::clone(&self.meters.starting);
+        environment.startup = Arc::clone(&self.metrics.startup);
         environment.promises = Arc::clone(&self.promises);
         environment.records = self.records.clone();
         let member =
@@ -256,10 +256,11 @@ impl ProcessState {
         self.cluster_membership.require_peers_file(self.config.members.len())?;
         self.stop_if_wiped(member.clone());
         member.form_cluster().await?;
-        // openraft reports the first entry a moment after it has accepted it. A standalone node must not miss
+        // openraft reports the first entry shortly after it has accepted it. A standalone node must not miss
         // that it is the only member.
-        let is_alone = self.config.members.len() == 1 && self.cluster_membership.identity().initial_member;
-        while is_alone
+        let is_standalone =
+            self.config.members.len() == 1 && self.cluster_membership.identity().initial_member;
+        while is_standalone
             && let status = member.status()
             && status.members.is_empty()
             && status.fatal.is_none()
@@ -292,19 +293,19 @@ impl ProcessState {
             None => bind(&self.config).await?,
         };
         self.transport.record_listening();
-        let reception = PeerListener {
+        let context = PeerListener {
             credentials: self.credentials.clone(),
             peer_handler: self.groups.peer_handler(),
             streams: Arc::clone(&self.streams),
-            lost: self.lost(),
+            on_peer_lost: self.on_peer_lost(),
         };
-        self.tasks.lock().push(tokio::spawn(listen(listener, reception)).abort_handle());
+        self.tasks.lock().push(tokio::spawn(listen(listener, context)).abort_handle());
         Ok(())
     }
 
     /// Returns the function that is called when the heartbeat connection of a peer has ended, perhaps because
     /// its process has exited.
-    fn lost(&self) -> OnPeerLost {
+    fn on_peer_lost(&self) -> OnPeerLost {
         let (members, transport) = (Arc::clone(&self.members), Arc::clone(&self.transport));
         Arc::new(move |peer| {
             let mut followers = members.lock().all();
@@ -314,8 +315,8 @@ impl ProcessState {
             }
             let transport = Arc::clone(&transport);
             tokio::spawn(async move {
-                if is_gone::<Tokio, _>(|| transport.is_connection_refused(peer)).await {
-                    join_all(followers.iter().map(|member| member.peer_is_gone(peer))).await;
+                if has_exited::<Tokio, _>(|| transport.is_connection_refused(peer)).await {
+                    join_all(followers.iter().map(|member| member.on_peer_exit(peer))).await;
                 }
             });
         })
@@ -367,7 +368,7 @@ impl RaftProcess {
     pub fn manage_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) -> Option<Replicas<Tokio>> {
         let inner = &self.inner;
         let data = self.directory()?;
-        let disks = Arc::new(GroupDirectories { data, starting: Arc::clone(&inner.meters.starting) });
+        let disks = Arc::new(GroupDirectories { data, startup: Arc::clone(&inner.metrics.startup) });
         let (system, environment) = inner.members.lock().system.clone()?;
         let _runtime = inner.runtime.enter();
         let replicas = Replicas::start(system, environment, inner.groups.clone(), disks, host);
@@ -375,7 +376,8 @@ impl RaftProcess {
         Some(replicas)
     }
 
-    /// Tells the other members that this process is crashing. Blocks until they have responded or timed out.
+    /// Notifies the other members that this process is crashing. Blocks until they have responded or timed
+    /// out.
     pub fn announce_crash(&self) {
         let Some((system, _)) = self.inner.members.lock().system.clone() else { return };
         self.inner.runtime.block_on(system.inner.announce_crash());
@@ -404,23 +406,23 @@ impl RaftProcess {
 
     /// Returns whether this node listens for peers.
     pub fn is_listening(&self) -> bool {
-        self.inner.transport.can_be_called()
+        self.inner.transport.is_listening()
     }
 
     /// Returns how long the syncs of the files of all logs take. This includes the syncs of the helper
     /// threads that prepare the files.
     pub fn sync_times(&self) -> &Histogram {
-        &self.inner.meters.syncs
+        &self.inner.metrics.syncs
     }
 
     /// Returns how many of these syncs there were in the last five minutes, by the bounds of [`BOUNDS_US`].
     pub fn recent_sync_times(&self) -> [u64; BOUNDS_US.len() + 1] {
-        self.inner.meters.recent_syncs.counts()
+        self.inner.metrics.recent_syncs.counts()
     }
 
     /// Returns the node's startup progress.
-    pub fn start_progress(&self) -> &Arc<StartProgress> {
-        &self.inner.meters.starting
+    pub fn startup_progress(&self) -> &Arc<StartupProgress> {
+        &self.inner.metrics.startup
     }
 
     /// Opens a byte stream to another node, which passes it to its `StreamHandler`.

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_bytes::{open_sealed, sealed, to_borsh};
 
-use crate::disk::{Disk, Disks, read_whole, write_atomically};
-use crate::identity::{has_log, log_lost};
+use crate::disk::{Disk, Disks, read_file, write_atomically};
+use crate::identity::{has_log, lost_log_error};
 use crate::log::LogId;
 use crate::{GroupId, Leadership};
 
@@ -27,8 +27,7 @@ pub(super) enum Phase {
     Member,
     /// The replica is gone. Any files left by a crash are deleted.
     Removed,
-    /// The replica differs from the others, as the message explains. Its files are kept, and it is not
-    /// opened.
+    /// The replica has diverged, for the given reason. Its files are kept, and it is not opened.
     Quarantined(String),
 }
 
@@ -72,19 +71,19 @@ impl RecordFile {
     /// When it is corrupt or lost, or cannot be written.
     pub(crate) fn load(disks: &Disks) -> io::Result<Self> {
         let mut file = RecordFile { disk: Some(Arc::clone(&disks.root)), ..Self::in_memory() };
-        let rejection = |what| {
-            let why = format!(
-                "{}: {what}. It stores the votes of deleted replicas: replace the node, or use `samyama log \
+        let rejection = |message| {
+            let reason = format!(
+                "{}: {message}. It stores the votes of deleted replicas: replace the node, or use `samyama log \
                  salvage` if it is the only one",
                 disks.root.describe(NAME)
             );
-            io::Error::new(io::ErrorKind::InvalidData, why)
+            io::Error::new(io::ErrorKind::InvalidData, reason)
         };
         if disks.root.list()?.iter().any(|name| name == NAME) {
-            file.at_start = decode(&read_whole(&*disks.root, NAME)?).ok_or_else(|| rejection("corrupt"))?;
+            file.at_start = decode(&read_file(&*disks.root, NAME)?).ok_or_else(|| rejection("corrupt"))?;
             // The node has learned of these groups from a log.
             if file.at_start.last_group > 0 && !has_log(disks)? {
-                return Err(log_lost(disks));
+                return Err(lost_log_error(disks));
             }
         } else if has_log(disks)? {
             return Err(rejection("missing"));
@@ -133,12 +132,12 @@ mod tests {
             (GroupId(group), ReplicaRecord { phase, tombstone: tombstone.filter(|_| group > 1) })
         };
         let records = ReplicaRecords { last_group: 9, groups: (1..).zip(phases).map(record).collect() };
-        let whole = encode(&records);
-        assert_eq!(decode(&whole), Some(records));
-        for at in 0..whole.len() {
-            let mut corrupt = whole.clone();
+        let encoded = encode(&records);
+        assert_eq!(decode(&encoded), Some(records));
+        for at in 0..encoded.len() {
+            let mut corrupt = encoded.clone();
             corrupt[at] ^= 4;
-            assert_eq!((decode(&corrupt), decode(&whole[..at])), (None, None));
+            assert_eq!((decode(&corrupt), decode(&encoded[..at])), (None, None));
         }
     }
 }

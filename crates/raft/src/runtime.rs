@@ -37,9 +37,9 @@ pub trait Runtime: Debug + Clone + Copy + Default + Eq + Ord + Send + Sync + 'st
     /// Runs work that must not delay consensus, but for which clients wait. It has the usual priority, and starts soon.
     fn run_on_pool(work: Box<dyn FnOnce() + Send>);
 
-    /// Runs the log's writer until the log is closed or dropped. `is_alone` indicates whether the node knows
+    /// Runs the log's writer until the log is closed or dropped. `is_standalone` indicates whether the node knows
     /// of no other member.
-    fn run_writer(writer: WriterLoop, is_alone: impl Fn() -> bool + Send + Sync + 'static);
+    fn run_writer(writer: WriterLoop, is_standalone: impl Fn() -> bool + Send + Sync + 'static);
 }
 
 /// Runs `work` with [`Runtime::offload`] and returns its result. A panic in `work` is contained. That is safe
@@ -112,26 +112,26 @@ impl Runtime for Tokio {
     }
 
     fn run_on_pool(work: Box<dyn FnOnce() + Send>) {
-        drop(tokio::task::spawn_blocking(panics::for_this_node(work)));
+        drop(tokio::task::spawn_blocking(panics::with_current_handler(work)));
     }
 
     /// A standalone node flushes on the consensus thread, which saves each write two wake-ups of threads. A
     /// slow disk then delays nothing but writes. With other members it would delay heartbeats too, so the
     /// writer moves to its own thread as soon as there are any.
-    fn run_writer(mut writer: WriterLoop, is_alone: impl Fn() -> bool + Send + Sync + 'static) {
+    fn run_writer(mut writer: WriterLoop, is_standalone: impl Fn() -> bool + Send + Sync + 'static) {
         writer.start_helpers();
-        // A panic of the writer is not contained: the file's content after the last flush is unknown, so the
+        // A panic in the writer is not contained: the file's content after the last flush is unknown, so the
         // node stops.
         tokio::spawn(async move {
             let should_continue = || async {
                 // The writes of the last flush are acknowledged before the next one blocks this thread.
                 tokio::task::yield_now().await;
-                is_alone()
+                is_standalone()
             };
             let Some(mut writer) = writer.run_as_task::<Self::Rt, _>(should_continue).await else { return };
             let mut batches = writer.delegate_callbacks();
             if let Err(error) = panics::spawn_thread("samyama-log", move || writer.run()) {
-                panics::end_node(Fatal::Broken(format!("could not start the log writer thread: {error}")));
+                panics::stop_node(Fatal::Internal(format!("could not start the log writer thread: {error}")));
             }
             while let Some(flushed) = batches.recv().await {
                 flushed.notify();

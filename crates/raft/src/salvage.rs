@@ -9,7 +9,7 @@ use bytes::Bytes;
 use openraft::Membership;
 
 use crate::consensus::convert::encode_membership;
-use crate::consensus::snapshot_head::{read_head, write_head};
+use crate::consensus::snapshot_header::{read_header, write_header};
 use crate::disk::RealDisk;
 use crate::identity::Identity;
 use crate::log::{LogEntry, LogId, LogRecord, Vote};
@@ -74,7 +74,7 @@ pub fn sole_voter(node: MemberId, address: NodeAddress) -> io::Result<Bytes> {
 pub fn copy_snapshot(source: &Path, target: &Path, cluster: ClusterId) -> io::Result<()> {
     let (mut input, mut output) =
         (BufReader::new(File::open(source)?), File::options().write(true).open(target)?);
-    write_head(&read_head(&mut input)?.1, &cluster, &mut output)?;
+    write_header(&read_header(&mut input)?.1, &cluster, &mut output)?;
     io::copy(&mut input, &mut output)?;
     output.sync_all()
 }

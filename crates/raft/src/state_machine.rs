@@ -63,15 +63,14 @@ pub trait StateMachine: Send + 'static {
         false
     }
 
-    /// Returns the function that recognises the proposals that are accepted although the disk is full.
+    /// Returns the predicate for proposals that are accepted even if the disk is full.
     fn frees_space(&self) -> FreesSpace {
         |_| false
     }
 
-    /// Returns a handle that keeps the memory of the current state. The caller takes it before `apply` and
-    /// drops it after the proposers have their responses, so that they do not wait until what the entries
-    /// replaced is freed.
-    fn keep_state(&self) -> Option<Box<dyn Send>> {
+    /// Pins the current state. The caller takes the handle before `apply` and drops it after responding, so
+    /// that proposers do not wait for replaced data to be freed.
+    fn pin_state(&self) -> Option<Box<dyn Send>> {
         None
     }
 

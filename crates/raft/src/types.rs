@@ -62,7 +62,7 @@ pub enum MembershipState {
     Member,
     /// The node has never been a member and waits to be added.
     Waiting,
-    /// The node was removed, which is final. The message gives the reason.
+    /// The node was permanently removed, for the given reason.
     Removed(String),
 }
 
@@ -122,7 +122,7 @@ pub struct RaftStatus {
     /// Milliseconds since a quorum last acknowledged this leader.
     pub quorum_acked_ms_ago: Option<u64>,
     /// The reason why this node currently rejects writes: its disk is full.
-    pub shortage: Option<String>,
+    pub disk_full_reason: Option<String>,
     /// Set when the node has hit a fatal error and must be stopped.
     pub fatal: Option<String>,
 }
@@ -130,7 +130,7 @@ pub struct RaftStatus {
 /// Why [`Member::propose`](crate::Member::propose) failed, and whether the proposal may still take effect.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ProposeError {
-    /// The proposal was rejected before it was appended, so it is certainly not committed.
+    /// The proposal was rejected before it was appended, so it is definitely not committed.
     #[error("this node is not the leader")]
     NotLeader { leader: Option<MemberId> },
     /// The proposal was rejected before it was appended. The same node may accept it a few milliseconds
@@ -138,10 +138,10 @@ pub enum ProposeError {
     #[error("the leader has not heard from a quorum")]
     NoQuorum,
     /// The proposal was rejected before it was appended, because the log has no space. The message gives the
-    /// reason and what to do.
+    /// reason and the remedy.
     #[error("{0}")]
     NoSpace(Arc<str>),
-    /// The proposal was discarded after a panic, so it is certainly not applied. Only an in-memory database
+    /// The proposal was discarded after a panic, so it is definitely not applied. Only an in-memory database
     /// does this, because it has no other copy of its graph.
     #[error("{0}")]
     Panicked(PanicId),

@@ -19,16 +19,16 @@ fn a_standalone_node_leads_immediately_and_persists_writes() {
     assert_eq!(applied, Applied::Fenced, "the proposer receives the result of apply");
     for _ in 0..3 {
         cluster.crash(1);
-        let began = Instant::now();
+        let started = Instant::now();
         cluster.start(1);
         cluster.leader();
-        assert!(began.elapsed() < Duration::from_secs(5), "a standalone node needs no quorum round");
-        assert_eq!(cluster.wait_equal().len(), 101);
+        assert!(started.elapsed() < Duration::from_secs(5), "a standalone node needs no quorum round");
+        assert_eq!(cluster.wait_converged().len(), 101);
     }
 }
 
 #[test]
-fn three_nodes_survive_their_leader_and_lose_nothing() {
+fn leader_crashes_lose_no_acknowledged_writes() {
     let mut cluster = Cluster::new(3, |_| {});
     let mut acknowledged = Vec::new();
     for round in 0..4 {
@@ -44,14 +44,14 @@ fn three_nodes_survive_their_leader_and_lose_nothing() {
         acknowledged.push(payload);
         cluster.start(leader);
     }
-    let found = cluster.wait_equal();
+    let found = cluster.wait_converged();
     for payload in &acknowledged {
-        assert!(found.contains(payload), "{payload} was acknowledged and is gone");
+        assert!(found.contains(payload), "{payload} was acknowledged but lost");
     }
 }
 
 #[test]
-fn a_leader_whose_process_is_gone_is_replaced_before_its_lease_ends() {
+fn a_crashed_leader_is_replaced_before_the_election_timeout() {
     // With the election timeout alone, an election would begin after five seconds at the earliest.
     let mut cluster = Cluster::new(3, |config| {
         config.election_timeout_ms_min = 5_000;
@@ -59,7 +59,7 @@ fn a_leader_whose_process_is_gone_is_replaced_before_its_lease_ends() {
     });
     cluster.write("before");
     // A node that has just started may still start an election.
-    cluster.wait_equal();
+    cluster.wait_converged();
     let follower = (1..=3).find(|id| *id != cluster.leader()).unwrap();
     let leader = cluster.leader();
     // A follower's term may be outdated briefly, so ask the leader.
@@ -68,12 +68,12 @@ fn a_leader_whose_process_is_gone_is_replaced_before_its_lease_ends() {
     cluster.write("without a follower");
     assert_eq!(cluster.members[&leader].node.status().term, term, "the loss of a follower changes nothing");
     cluster.start(follower);
-    cluster.wait_equal();
+    cluster.wait_converged();
     cluster.crash(leader);
     let crashed = Instant::now();
     cluster.write("after");
-    let took = crashed.elapsed();
-    assert!(took < Duration::from_secs(4), "it was replaced after {took:?}: the timeout had passed");
+    let elapsed = crashed.elapsed();
+    assert!(elapsed < Duration::from_secs(4), "it was replaced after {elapsed:?}: the timeout had passed");
     assert_eq!(
         cluster.members[&cluster.leader()].node.status().term,
         term + 1,
@@ -81,7 +81,7 @@ fn a_leader_whose_process_is_gone_is_replaced_before_its_lease_ends() {
     );
     cluster.start(leader);
     // `write` proposes again after an unknown outcome, which the elections at the start can cause.
-    let mut payloads = cluster.wait_equal();
+    let mut payloads = cluster.wait_converged();
     payloads.dedup_by(|later, earlier| later == "before" && earlier == "before");
     assert_eq!(payloads, ["before", "without a follower", "after"]);
 }
@@ -91,25 +91,25 @@ fn a_lagging_follower_catches_up_from_a_snapshot() {
     let mut cluster = Cluster::new(3, |config| config.snapshot_log_entries = 50);
     cluster.write("first");
     let leader = cluster.leader();
-    let away = (1..=3).find(|id| *id != leader).unwrap();
-    cluster.crash(away);
+    let offline = (1..=3).find(|id| *id != leader).unwrap();
+    cluster.crash(offline);
     for n in 0..400 {
         cluster.write(&format!("w{n}"));
     }
     wait("the log to be purged", || {
         (cluster.members[&cluster.leader()].node.status().purged_index > 100).then_some(())
     });
-    cluster.start(away);
-    let found = cluster.wait_equal();
+    cluster.start(offline);
+    let found = cluster.wait_converged();
     assert_eq!(found.len(), 401);
-    cluster.wait_for_snapshot(away);
-    cluster.crash(away);
-    cluster.start(away);
-    assert_eq!(cluster.wait_equal().len(), 401, "and restarts from the snapshot it was given");
+    cluster.wait_for_snapshot(offline);
+    cluster.crash(offline);
+    cluster.start(offline);
+    assert_eq!(cluster.wait_converged().len(), 401, "and restarts from the snapshot it was given");
 }
 
 #[test]
-fn snapshots_and_purges_go_by_bytes_too_and_the_log_stays_short() {
+fn log_size_triggers_snapshots_and_purges() {
     let mut cluster = Cluster::new(1, |config| config.snapshot_log_bytes = 20_000);
     let (mut snapshots, mut written) = (std::collections::BTreeSet::new(), 0);
     // A snapshot interval is twenty entries. Up to three intervals are in the log: one is kept, one fills,
@@ -125,11 +125,11 @@ fn snapshots_and_purges_go_by_bytes_too_and_the_log_stays_short() {
     cluster.start(1);
     // Entries after the last commit mark are applied only when the node leads again.
     cluster.leader();
-    assert_eq!(cluster.wait_equal().len(), written);
+    assert_eq!(cluster.wait_converged().len(), written);
 }
 
 #[test]
-fn a_large_snapshot_is_replaced_only_after_a_log_of_its_size() {
+fn the_snapshot_interval_grows_with_the_snapshot_size() {
     let mut cluster = Cluster::new(1, |config| {
         config.snapshot_log_bytes = 2_000;
         config.snapshot_log_percent = 100;
@@ -155,7 +155,7 @@ fn a_large_snapshot_is_replaced_only_after_a_log_of_its_size() {
         if status.snapshot_index == last {
             return Some(status);
         }
-        member.block(member.node.trigger_snapshot()).unwrap();
+        member.block_on(member.node.trigger_snapshot()).unwrap();
         None
     });
     cluster.crash(1);
@@ -186,46 +186,47 @@ fn a_snapshot_that_is_slow_to_decode_is_installed() {
     let mut cluster = Cluster::new(3, |config| config.snapshot_log_entries = 50);
     cluster.write("slow to decode");
     let leader = cluster.leader();
-    let away = (1..=3).find(|id| *id != leader).unwrap();
-    cluster.crash(away);
+    let offline = (1..=3).find(|id| *id != leader).unwrap();
+    cluster.crash(offline);
     for n in 0..200 {
         cluster.write(&format!("w{n}"));
     }
     wait("the log to be purged", || {
         (cluster.members[&cluster.leader()].node.status().purged_index > 100).then_some(())
     });
-    cluster.start(away);
-    assert_eq!(cluster.wait_equal().len(), 201);
-    cluster.wait_for_snapshot(away);
+    cluster.start(offline);
+    assert_eq!(cluster.wait_converged().len(), 201);
+    cluster.wait_for_snapshot(offline);
 }
 
 #[test]
-fn leadership_is_handed_over_and_reads_are_linearizable_everywhere() {
+fn leadership_is_transferred_and_reads_are_linearizable_on_all_nodes() {
     let cluster = Cluster::new(3, |_| {});
     let index = cluster.write("x");
     let leader = cluster.leader();
     for member in cluster.members.values() {
         // A follower may not know the leader yet.
-        let read = wait("a read index", || member.block(member.node.read_index(Duration::from_secs(5))).ok());
-        assert!(read >= index, "a read index behind an acknowledged write");
+        let read =
+            wait("a read index", || member.block_on(member.node.read_index(Duration::from_secs(5))).ok());
+        assert!(read >= index, "the read index precedes an acknowledged write");
         assert!(*member.node.applied().borrow() >= read);
     }
     let member = &cluster.members[&leader];
-    let new = member.block(member.node.transfer_leadership(None, Duration::from_secs(5))).unwrap();
+    let new = member.block_on(member.node.transfer_leadership(None, Duration::from_secs(5))).unwrap();
     assert_ne!(new, leader);
     wait("the new leader's writer", || cluster.members[&new].node.writer_ready().borrow().map(|_| ()));
     cluster.write("y");
-    assert_eq!(cluster.wait_equal(), ["x", "y"]);
+    assert_eq!(cluster.wait_converged(), ["x", "y"]);
 }
 
 #[test]
 fn leadership_is_not_transferred_to_an_unresponsive_node() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.write("x");
-    cluster.wait_equal();
+    cluster.wait_converged();
     let leader = cluster.leader();
-    let gone = (1..=3).find(|id| *id != leader).unwrap();
-    cluster.crash(gone);
+    let crashed = (1..=3).find(|id| *id != leader).unwrap();
+    cluster.crash(crashed);
     // On a busy machine there may be an election for another reason. Then the attempt is repeated under the
     // next leader.
     let leader = wait("an attempt that nothing else interferes with", || {
@@ -233,11 +234,12 @@ fn leadership_is_not_transferred_to_an_unresponsive_node() {
         let member = &cluster.members[&leader];
         let before = member.node.status();
         // A leader of a later term has never heard from the crashed node.
-        let last_contact_ms = before.members.iter().find(|member| member.id == gone)?.last_contact_ms;
+        let last_contact_ms = before.members.iter().find(|member| member.id == crashed)?.last_contact_ms;
         if last_contact_ms.is_some_and(|silent_ms| silent_ms <= 200) {
             return None;
         }
-        let outcome = member.block(member.node.transfer_leadership(Some(gone), Duration::from_millis(700)));
+        let outcome =
+            member.block_on(member.node.transfer_leadership(Some(crashed), Duration::from_millis(700)));
         let after = member.node.status();
         // Another node could only lead after an election, because the leader would have stopped its
         // heartbeats.
@@ -245,9 +247,9 @@ fn leadership_is_not_transferred_to_an_unresponsive_node() {
         (is_same && matches!(outcome, Err(ReadError::Timeout))).then_some(leader)
     });
     cluster.write("y");
-    let other = (1..=3).find(|id| ![leader, gone].contains(id)).unwrap();
+    let other = (1..=3).find(|id| ![leader, crashed].contains(id)).unwrap();
     let member = &cluster.members[&leader];
-    let next = member.block(member.node.transfer_leadership(None, Duration::from_secs(5))).unwrap();
+    let next = member.block_on(member.node.transfer_leadership(None, Duration::from_secs(5))).unwrap();
     assert_eq!(next, other, "the responsive node is chosen");
 }
 
@@ -262,7 +264,7 @@ fn without_a_majority_nothing_is_acknowledged() {
     let member = &cluster.members[&leader];
     let outcome = member.propose("lost");
     assert!(matches!(outcome, Err(ProposeError::Unknown | ProposeError::NoQuorum)), "{outcome:?}");
-    let read = member.block(member.node.read_index(Duration::from_millis(500)));
+    let read = member.block_on(member.node.read_index(Duration::from_millis(500)));
     assert!(matches!(read, Err(ReadError::NoQuorum | ReadError::Timeout | ReadError::NoLeader)), "{read:?}");
 }
 
@@ -281,14 +283,14 @@ fn nodes_with_the_wrong_identity_are_rejected() {
     stolen.node_id = leader;
     let error = restart(&stolen).err().expect("the directory belongs to another node");
     assert!(error.to_string().contains("belongs to node"), "{error}");
-    // A node with a wiped disk and its old id gets no entries, because its peers remember another
+    // A node with a wiped disk and its old id gets no entries, because its peers have recorded a different
     // incarnation.
     std::fs::remove_dir_all(cluster.path(victim)).unwrap();
     cluster.start(victim);
     cluster.write("y");
     let deadline = Instant::now() + Duration::from_millis(1500);
     while Instant::now() < deadline {
-        assert!(cluster.members[&victim].payloads().is_empty(), "a wiped node was let in under its old id");
+        assert!(cluster.members[&victim].payloads().is_empty(), "a wiped node was admitted under its old id");
         std::thread::sleep(Duration::from_millis(20));
     }
 }

@@ -29,9 +29,9 @@ fn wipe(cluster: &Cluster, id: MemberId) {
 }
 
 /// Asks one node to execute a step.
-fn ask(cluster: &Cluster, of: MemberId, change: Change) -> Result<(), ChangeError> {
-    let member = &cluster.members[&of];
-    member.block(member.node.change_members(change))
+fn request_change(cluster: &Cluster, node_id: MemberId, change: Change) -> Result<(), ChangeError> {
+    let member = &cluster.members[&node_id];
+    member.block_on(member.node.change_members(change))
 }
 
 /// Asks the leader to execute a step, as an operator does, and repeats this until the step is done or
@@ -40,9 +40,9 @@ fn change(cluster: &Cluster, change: &Change) -> Result<(), String> {
     let mut last = String::new();
     let deadline = Instant::now() + Duration::from_secs(20);
     while Instant::now() < deadline {
-        match ask(cluster, cluster.leader(), change.clone()) {
+        match request_change(cluster, cluster.leader(), change.clone()) {
             Ok(()) => return Ok(()),
-            Err(ChangeError::Rejected(why)) => return Err(why),
+            Err(ChangeError::Rejected(reason)) => return Err(reason),
             Err(other) => last = other.to_string(),
         }
         std::thread::sleep(Duration::from_millis(5));
@@ -51,22 +51,24 @@ fn change(cluster: &Cluster, change: &Change) -> Result<(), String> {
 }
 
 /// Adds a node and makes it a voter.
-fn grow(cluster: &mut Cluster, id: MemberId) {
+fn add_voter(cluster: &mut Cluster, id: MemberId) {
     let address = join(cluster, id);
     change(cluster, &Change::Add { id, address }).unwrap();
     change(cluster, &Change::Promote { id, instead_of: None }).unwrap();
 }
 
 /// Returns the voters and the learners as one node sees them.
-fn members(cluster: &Cluster, of: MemberId) -> (Vec<MemberId>, Vec<MemberId>) {
-    let members = cluster.members[&of].node.status().members;
+fn members(cluster: &Cluster, node_id: MemberId) -> (Vec<MemberId>, Vec<MemberId>) {
+    let members = cluster.members[&node_id].node.status().members;
     let (voters, learners): (Vec<_>, Vec<_>) = members.iter().partition(|member| member.voter);
     let ids = |members: Vec<&samyama_raft::MemberStatus>| members.iter().map(|member| member.id).collect();
     (ids(voters), ids(learners))
 }
 
-fn wait_members(cluster: &Cluster, of: MemberId, voters: &[MemberId]) {
-    wait("the expected membership", || (members(cluster, of) == (voters.to_vec(), vec![])).then_some(()));
+fn wait_members(cluster: &Cluster, node_id: MemberId, voters: &[MemberId]) {
+    wait("the expected membership", || {
+        (members(cluster, node_id) == (voters.to_vec(), vec![])).then_some(())
+    });
 }
 
 #[test]
@@ -81,7 +83,7 @@ fn one_node_grows_to_three_and_five_and_shrinks_back() {
     };
     write(&cluster, 100);
     for id in 2..=5 {
-        grow(&mut cluster, id);
+        add_voter(&mut cluster, id);
         write(&cluster, 20);
     }
     for id in 1..=5 {
@@ -92,8 +94,8 @@ fn one_node_grows_to_three_and_five_and_shrinks_back() {
         "bolt-5",
         "addresses come with the log"
     );
-    // The whole cluster comes back from the disks, although node 1 is still configured as the only member of
-    // a new cluster.
+    // The whole cluster restarts from disk, although node 1 is still configured as the only member of a new
+    // cluster.
     for id in 1..=5 {
         cluster.crash(id);
     }
@@ -111,14 +113,14 @@ fn one_node_grows_to_three_and_five_and_shrinks_back() {
         cluster.crash(id);
     }
     wait_members(&cluster, 3, &[3]);
-    let why = change(&cluster, &Change::Remove { id: 3 }).unwrap_err();
-    assert!(why.contains("the only voter"), "{why}");
+    let reason = change(&cluster, &Change::Remove { id: 3 }).unwrap_err();
+    assert!(reason.contains("the only voter"), "{reason}");
     cluster.crash(3);
-    let began = Instant::now();
+    let started = Instant::now();
     cluster.start(3);
     write(&cluster, 1);
-    assert!(began.elapsed() < Duration::from_secs(10), "a sole voter needs no quorum round");
-    assert_eq!(cluster.wait_equal(), acknowledged);
+    assert!(started.elapsed() < Duration::from_secs(10), "a sole voter needs no quorum round");
+    assert_eq!(cluster.wait_converged(), acknowledged);
 }
 
 #[test]
@@ -144,11 +146,11 @@ fn a_wiped_node_is_replaced_under_a_new_id_from_a_snapshot() {
     change(&cluster, &Change::Add { id: 4, address: address.clone() }).unwrap();
     change(&cluster, &Change::Add { id: 4, address }).expect("repeating a completed step succeeds");
     change(&cluster, &Change::Promote { id: 4, instead_of: Some(lost) }).unwrap();
-    change(&cluster, &Change::Promote { id: 4, instead_of: Some(lost) }).expect("and so is this one");
+    change(&cluster, &Change::Promote { id: 4, instead_of: Some(lost) }).expect("promotion is idempotent");
     cluster.wait_for_snapshot(4);
-    let left: Vec<_> = (1..=4).filter(|id| *id != lost).collect();
-    for id in &left {
-        wait_members(&cluster, *id, &left);
+    let remaining: Vec<_> = (1..=4).filter(|id| *id != lost).collect();
+    for id in &remaining {
+        wait_members(&cluster, *id, &remaining);
     }
     cluster.start(lost);
     wait("the lost node to learn of its removal", || {
@@ -158,35 +160,35 @@ fn a_wiped_node_is_replaced_under_a_new_id_from_a_snapshot() {
     let term = cluster.members[&leader].node.status().term;
     cluster.crash(lost);
     // The new node is part of the majority, so one of the old ones may stop.
-    let other = left.iter().copied().find(|id| *id != leader && *id != 4).unwrap();
+    let other = remaining.iter().copied().find(|id| *id != leader && *id != 4).unwrap();
     cluster.crash(other);
     cluster.write("with the new one");
     cluster.start(other);
-    assert_eq!(cluster.wait_equal().len(), 301);
+    assert_eq!(cluster.wait_converged().len(), 301);
     assert_eq!(cluster.members[&leader].node.status().term, term, "the cluster was not disrupted");
-    let why = change(&cluster, &Change::Add { id: lost, address: NodeAddress::default() }).unwrap_err();
-    assert!(why.contains("node ids cannot be reused") && why.contains("5 or higher"), "{why}");
+    let reason = change(&cluster, &Change::Add { id: lost, address: NodeAddress::default() }).unwrap_err();
+    assert!(reason.contains("node ids cannot be reused") && reason.contains("5 or higher"), "{reason}");
 }
 
 #[test]
-fn a_wiped_initial_member_is_rejected_by_a_node_that_came_later() {
+fn a_wiped_initial_member_is_rejected_by_a_newer_member() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.write("x");
     let leader = cluster.leader();
-    grow(&mut cluster, 4);
+    add_voter(&mut cluster, 4);
     let wiped = (1..=3).find(|id| *id != leader).unwrap();
     cluster.crash(wiped);
     // Node 4 has never seen the old disk of the wiped node, and the nodes that have seen it are down.
     let others: Vec<_> = (1..=3).filter(|id| *id != wiped).collect();
-    cluster.wait_equal();
+    cluster.wait_converged();
     for id in &others {
         cluster.crash(*id);
     }
     wipe(&cluster, wiped);
     cluster.start(wiped);
     // Both nodes start an election now and connect to each other. Neither may get the vote of the other.
-    let began = Instant::now();
-    while began.elapsed() < Duration::from_millis(1_500) {
+    let started = Instant::now();
+    while started.elapsed() < Duration::from_millis(1_500) {
         for id in [wiped, 4] {
             assert_ne!(cluster.members[&id].node.status().role, Role::Leader, "node {id} leads");
         }
@@ -197,7 +199,7 @@ fn a_wiped_initial_member_is_rejected_by_a_node_that_came_later() {
         cluster.start(id);
     }
     cluster.write("y");
-    assert_eq!(cluster.wait_equal(), ["x", "y"]);
+    assert_eq!(cluster.wait_converged(), ["x", "y"]);
 }
 
 #[test]
@@ -205,15 +207,15 @@ fn a_leader_transfers_leadership_before_its_removal() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.write("x");
     // A node that has just started may still start an election.
-    cluster.wait_equal();
+    cluster.wait_converged();
     let leader = cluster.leader();
-    let outcome = ask(&cluster, leader, Change::Remove { id: leader });
+    let outcome = request_change(&cluster, leader, Change::Remove { id: leader });
     let Err(ChangeError::NotLeader { leader: Some(next) }) = outcome else { panic!("{outcome:?}") };
     assert_ne!(next, leader);
     wait("the next leader", || cluster.members[&next].node.writer_ready().borrow().map(|_| ()));
     change(&cluster, &Change::Remove { id: leader }).unwrap();
-    let left: Vec<_> = (1..=3).filter(|id| *id != leader).collect();
-    wait_members(&cluster, next, &left);
+    let remaining: Vec<_> = (1..=3).filter(|id| *id != leader).collect();
+    wait_members(&cluster, next, &remaining);
     wait("the old leader to learn of its removal", || {
         matches!(cluster.members[&leader].node.status().membership_state, MembershipState::Removed(_))
             .then_some(())
@@ -227,11 +229,11 @@ fn a_leader_transfers_leadership_before_its_removal() {
         "the removed node does not disrupt the cluster"
     );
     cluster.crash(leader);
-    assert_eq!(cluster.wait_equal(), ["x", "y"]);
+    assert_eq!(cluster.wait_converged(), ["x", "y"]);
 }
 
 #[test]
-fn changes_survive_leaders_that_die_in_the_middle() {
+fn membership_changes_survive_leader_crashes() {
     let mut cluster = Cluster::new(3, |config| config.snapshot_log_entries = 40);
     for n in 0..60 {
         cluster.write(&format!("w{n}"));
@@ -245,14 +247,14 @@ fn changes_survive_leaders_that_die_in_the_middle() {
             let status = cluster.members[&cluster.leader()].node.status();
             status.members.iter().find(|member| member.id == id)?.matched.filter(|at| *at > 60)
         });
-        // The leader crashes at a different moment in each round. In some rounds it is the node that is to be
+        // The leader crashes at a different point in each round. In some rounds it is the node that is to be
         // replaced.
         let leader = cluster.leader();
         let promote = Change::Promote { id, instead_of: Some(old) };
-        let asked = cluster.members[&leader].node.change_members(promote.clone());
+        let request = cluster.members[&leader].node.change_members(promote.clone());
         std::thread::sleep(Duration::from_millis(2 * round));
         cluster.crash(leader);
-        drop(asked);
+        drop(request);
         change(&cluster, &promote).unwrap();
         voters.remove(0);
         voters.push(id);
@@ -270,7 +272,7 @@ fn changes_survive_leaders_that_die_in_the_middle() {
             wait_members(&cluster, *id, &voters);
         }
     }
-    assert_eq!(cluster.wait_equal().len(), 66);
+    assert_eq!(cluster.wait_converged().len(), 66);
 }
 
 /// Begins to replace a member by node 4, a learner, so that a joint membership is in the logs of the leader
@@ -282,27 +284,27 @@ fn begin_joint(cluster: &mut Cluster) -> (MemberId, MemberId) {
         let leader = cluster.leader();
         let others: Vec<_> = (1..=3).filter(|id| *id != leader).collect();
         let old = others[0];
-        // The majority of the old voters is missing, and the majority of the new ones is there. So the change
-        // is neither rejected nor completed.
+        // The majority of the old voters is missing, and the majority of the new ones is up. So the change is
+        // neither rejected nor completed.
         for id in &others {
             cluster.crash(*id);
         }
-        let asked =
+        let request =
             cluster.members[&leader].node.change_members(Change::Promote { id: 4, instead_of: Some(old) });
-        let mut asked = std::pin::pin!(asked);
+        let mut request = std::pin::pin!(request);
         let outcome = loop {
             // If the step was rejected, there is a response. Otherwise the step waits for a majority, which
             // cannot respond.
-            let responded = cluster.members[&leader]
-                .block(async { tokio::time::timeout(Duration::from_millis(1), &mut asked).await });
-            if let Ok(responded) = responded {
-                break Some(responded);
+            let response = cluster.members[&leader]
+                .block_on(async { tokio::time::timeout(Duration::from_millis(1), &mut request).await });
+            if let Ok(response) = response {
+                break Some(response);
             }
-            let stands = [leader, 4].iter().all(|id| {
+            let is_appended = [leader, 4].iter().all(|id| {
                 let status = cluster.members[id].node.status();
                 members(cluster, *id).0 == [1, 2, 3, 4] && status.flushed_index == status.last_log_index
             });
-            if stands {
+            if is_appended {
                 break None;
             }
             assert!(Instant::now() < deadline, "waited 20 s for the first entry to be flushed by both");
@@ -310,7 +312,7 @@ fn begin_joint(cluster: &mut Cluster) -> (MemberId, MemberId) {
         match outcome {
             None => return (leader, old),
             // The leader's lease ended before the leader was asked.
-            Some(Err(ChangeError::NotNow(_) | ChangeError::NotLeader { .. })) => {}
+            Some(Err(ChangeError::Retryable(_) | ChangeError::NotLeader { .. })) => {}
             Some(other) => panic!("{other:?}"),
         }
         assert!(Instant::now() < deadline, "waited 20 s for a leader that begins it");
@@ -326,21 +328,21 @@ fn an_abandoned_joint_membership_is_completed() {
     cluster.write("x");
     let at = join(&mut cluster, 4);
     change(&cluster, &Change::Add { id: 4, address: at }).unwrap();
-    let (author, old) = begin_joint(&mut cluster);
-    cluster.crash(author);
+    let (proposer, old) = begin_joint(&mut cluster);
+    cluster.crash(proposer);
     // The third of the initial members does not know the joint membership, and the nodes that know it do not
-    // vote for this one. So the next leader has the first entry of the change in its log, and nobody asked it
-    // for the second.
-    let third = (1..=3).find(|id| ![old, author].contains(id)).unwrap();
+    // vote for this one. So the next leader has the first entry of the change in its log, and must append the
+    // second on its own.
+    let third = (1..=3).find(|id| ![old, proposer].contains(id)).unwrap();
     cluster.start(third);
-    cluster.start(author);
-    let left: Vec<_> = (1..=4).filter(|id| *id != old).collect();
+    cluster.start(proposer);
+    let remaining: Vec<_> = (1..=4).filter(|id| *id != old).collect();
     wait("the replaced member to be a learner", || {
-        (members(&cluster, 4) == (left.clone(), vec![old])).then_some(())
+        (members(&cluster, 4) == (remaining.clone(), vec![old])).then_some(())
     });
     change(&cluster, &Change::Promote { id: 4, instead_of: Some(old) }).unwrap();
-    for id in &left {
-        wait_members(&cluster, *id, &left);
+    for id in &remaining {
+        wait_members(&cluster, *id, &remaining);
     }
     cluster.write("y");
     cluster.start(old);
@@ -349,7 +351,7 @@ fn an_abandoned_joint_membership_is_completed() {
             .then_some(())
     });
     cluster.crash(old);
-    assert_eq!(cluster.wait_equal(), ["x", "y"]);
+    assert_eq!(cluster.wait_converged(), ["x", "y"]);
 }
 
 #[test]
@@ -358,43 +360,46 @@ fn changes_that_would_lose_quorum_are_rejected() {
     cluster.write("x");
     let leader = cluster.leader();
     let others: Vec<_> = (1..=3).filter(|id| *id != leader).collect();
-    let why = change(&cluster, &Change::Remove { id: 9 }).unwrap_err();
-    assert!(why.contains("there is no node 9; members are 1, 2 and 3"), "{why}");
-    let why = change(&cluster, &Change::Promote { id: 9, instead_of: None }).unwrap_err();
-    assert!(why.contains("add it first"), "{why}");
-    let nobody = NodeAddress { peer: address(), ..NodeAddress::default() };
-    let why = change(&cluster, &Change::Add { id: 4, address: nobody }).unwrap_err();
-    assert!(why.contains("could not connect to node"), "{why}");
-    for (peer, way_out) in [
+    let reason = change(&cluster, &Change::Remove { id: 9 }).unwrap_err();
+    assert!(reason.contains("there is no node 9; members are 1, 2 and 3"), "{reason}");
+    let reason = change(&cluster, &Change::Promote { id: 9, instead_of: None }).unwrap_err();
+    assert!(reason.contains("add it first"), "{reason}");
+    let unreachable = NodeAddress { peer: address(), ..NodeAddress::default() };
+    let reason = change(&cluster, &Change::Add { id: 4, address: unreachable }).unwrap_err();
+    assert!(reason.contains("could not connect to node"), "{reason}");
+    for (peer, advice) in [
         ("0.0.0.0:7688", "start it with advertise.peer"),
         ("[::]:7688", "start it with advertise.peer"),
         ("10.0.0.4:7688", "Restart that member with a listen.peer"),
         ("db4.example:7688", "Restart that member with a listen.peer"),
     ] {
-        let there = NodeAddress { peer: peer.into(), ..NodeAddress::default() };
-        let why = change(&cluster, &Change::Add { id: 4, address: there }).unwrap_err();
-        assert!(why.contains(peer) && why.contains(way_out), "{why}");
+        let peer_address = NodeAddress { peer: peer.into(), ..NodeAddress::default() };
+        let reason = change(&cluster, &Change::Add { id: 4, address: peer_address }).unwrap_err();
+        assert!(reason.contains(peer) && reason.contains(advice), "{reason}");
     }
-    let why = change(&cluster, &Change::Add { id: 2, address: NodeAddress::default() }).unwrap_err();
-    assert!(why.contains("is already a voting member"), "{why}");
+    let reason = change(&cluster, &Change::Add { id: 2, address: NodeAddress::default() }).unwrap_err();
+    assert!(reason.contains("is already a voting member"), "{reason}");
     cluster.crash(others[0]);
     // This works immediately, because the leader probes the nodes.
-    let why = change(&cluster, &Change::Remove { id: others[1] }).unwrap_err();
-    assert!(why.contains(&format!("node {} does not respond: bring it back first", others[0])), "{why}");
+    let reason = change(&cluster, &Change::Remove { id: others[1] }).unwrap_err();
+    assert!(
+        reason.contains(&format!("node {} does not respond: bring it back first", others[0])),
+        "{reason}"
+    );
     assert_eq!(members(&cluster, leader), (vec![1, 2, 3], vec![]));
     // A node of another cluster cannot be added.
     let foreign = Cluster::new(1, |_| {});
     foreign.write("theirs");
     let at = NodeAddress { peer: foreign.configs[&1].listen.clone(), ..NodeAddress::default() };
-    let why = change(&cluster, &Change::Add { id: 4, address: at }).unwrap_err();
-    assert!(why.contains("another cluster"), "{why}");
+    let reason = change(&cluster, &Change::Add { id: 4, address: at }).unwrap_err();
+    assert!(reason.contains("another cluster"), "{reason}");
     assert_eq!(members(&cluster, leader), (vec![1, 2, 3], vec![]));
     change(&cluster, &Change::Remove { id: others[0] }).expect("the lost node can be removed");
     cluster.write("y");
 }
 
 #[test]
-fn a_node_that_waits_does_nothing_by_itself() {
+fn a_joining_node_is_passive_until_it_is_added() {
     let mut cluster = Cluster::new(1, |_| {});
     cluster.write("x");
     join(&mut cluster, 2);
@@ -413,7 +418,7 @@ fn a_node_that_waits_does_nothing_by_itself() {
     let address = cluster.configs[&2].members[&2].clone();
     change(&cluster, &Change::Add { id: 2, address }).unwrap();
     change(&cluster, &Change::Promote { id: 2, instead_of: None }).unwrap();
-    assert_eq!(cluster.wait_equal(), ["x"]);
+    assert_eq!(cluster.wait_converged(), ["x"]);
     // A node that is configured to join another cluster cannot use the directory.
     cluster.crash(2);
     let mut config = cluster.configs[&2].clone();
@@ -423,7 +428,7 @@ fn a_node_that_waits_does_nothing_by_itself() {
 }
 
 #[test]
-fn a_first_start_that_failed_may_be_corrected() {
+fn the_configuration_can_change_after_a_failed_first_start() {
     let directory = tempfile::tempdir().unwrap();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let at = |peer: String| BTreeMap::from([(1, NodeAddress { peer, ..NodeAddress::default() })]);

@@ -13,7 +13,7 @@ use samyama_raft::{Leadership, LogIndex};
 
 use crate::history::record::{Description, Record, put_optional_length};
 use crate::history::segment::Position;
-use crate::keys::Keyed;
+use crate::keys::KeyRecord;
 use crate::limits::{PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
 
 const MAGIC: &[u8; 4] = b"SMYE";
@@ -21,7 +21,7 @@ const VERSION: u8 = 5;
 const HEADER_BYTES: usize = 56;
 const CRC_BYTES: usize = 4;
 /// The number of effects, and the lengths of the effects, the keys and the description.
-const TRANSACTION_HEAD_BYTES: usize = 16;
+const TRANSACTION_HEADER_BYTES: usize = 16;
 const HAS_KEYS: u8 = 1;
 
 /// Identifies a writer epoch. Together with a transaction number, it uniquely identifies a transaction in the
@@ -69,17 +69,18 @@ impl From<FormatError> for EntryError {
     }
 }
 
-fn corrupt(what: &str) -> EntryError {
-    EntryError::Corrupt(what.to_owned())
+fn corrupt(message: &str) -> EntryError {
+    EntryError::Corrupt(message.to_owned())
 }
 
 /// Returns the CRC32C at the end of a payload.
-pub fn checksum_of(payload: &[u8]) -> u32 {
+pub fn payload_checksum(payload: &[u8]) -> u32 {
     payload.last_chunk::<CRC_BYTES>().and_then(|crc| (&crc[..]).take_u32().ok()).unwrap_or(0)
 }
 
-/// Estimates the memory for encoding the strings and lists of effects, first as one body and then as parts. That can be far more than the
-/// effects take, because many of them can share one value. Deletions count nothing, so that a full node accepts them.
+/// Estimates the memory for encoding the strings and lists of effects, first as one body and then as parts.
+/// That can be far more than the effects take, because many of them can share one value. Deletions count as
+/// zero, so that a full node accepts them.
 pub(crate) fn encoding_bytes(effects: &[Effect]) -> usize {
     fn encoded_value_bytes(value: &Value) -> usize {
         match value {
@@ -134,32 +135,32 @@ impl EntryBuilder {
     pub fn push(
         &mut self,
         effects: &[Effect],
-        keyed: Option<&Keyed>,
+        key_record: Option<&KeyRecord>,
         description: &Description<'_>,
     ) -> Result<(), usize> {
-        let head = self.bytes.len();
-        self.bytes.resize(head + TRANSACTION_HEAD_BYTES, 0);
-        if let Some(keyed) = keyed {
-            self.bytes.put_borsh(keyed);
+        let frame = self.bytes.len();
+        self.bytes.resize(frame + TRANSACTION_HEADER_BYTES, 0);
+        if let Some(key_record) = key_record {
+            self.bytes.put_borsh(key_record);
         }
-        let keys = self.bytes.len() - head - TRANSACTION_HEAD_BYTES;
+        let keys = self.bytes.len() - frame - TRANSACTION_HEADER_BYTES;
         for effect in effects {
             samyama_graph::encode_effect(effect, &mut self.bytes);
         }
-        let length = self.bytes.len() - head - TRANSACTION_HEAD_BYTES - keys;
+        let length = self.bytes.len() - frame - TRANSACTION_HEADER_BYTES - keys;
         if length > TRANSACTION_BYTES_MAX {
-            self.bytes.truncate(head);
+            self.bytes.truncate(frame);
             return Err(length);
         }
         let end = self.bytes.len();
         description.write(effects, &mut self.bytes);
         let numbers = [effects.len(), length, keys, self.bytes.len() - end];
-        let mut head = &mut self.bytes[head..];
+        let mut frame = &mut self.bytes[frame..];
         for number in numbers {
-            head.put_u32(number as u32);
+            frame.put_u32(number as u32);
         }
         self.header.count += 1;
-        self.header.has_keys |= keyed.is_some();
+        self.header.has_keys |= key_record.is_some();
         Ok(())
     }
 
@@ -173,14 +174,14 @@ impl EntryBuilder {
         if header.parts == 1 {
             return (header, vec![seal(self.bytes, &header, 0)]);
         }
-        let pieces = self.bytes[HEADER_BYTES..].chunks(PART_BYTES_MAX).zip(0..);
-        let part = |(piece, part): (&[u8], u32)| {
-            let mut bytes = Vec::with_capacity(HEADER_BYTES + piece.len() + CRC_BYTES);
+        let chunks = self.bytes[HEADER_BYTES..].chunks(PART_BYTES_MAX).zip(0..);
+        let part = |(chunk, part): (&[u8], u32)| {
+            let mut bytes = Vec::with_capacity(HEADER_BYTES + chunk.len() + CRC_BYTES);
             bytes.resize(HEADER_BYTES, 0);
-            bytes.extend_from_slice(piece);
+            bytes.extend_from_slice(chunk);
             seal(bytes, &header, part)
         };
-        (header, pieces.map(part).collect())
+        (header, chunks.map(part).collect())
     }
 }
 
@@ -238,11 +239,11 @@ impl Entry {
 }
 
 /// An item decoded by a [`BodyReader`].
-pub enum EntryPiece {
+pub enum EntryItem {
     /// One effect of the transaction with this number.
     Effect(u64, Effect),
     /// The end of the transaction with this number, with its keys if it has any.
-    End(u64, Option<Keyed>),
+    End(u64, Option<KeyRecord>),
 }
 
 /// Incrementally decodes an entry body that may be split at any byte.
@@ -267,11 +268,11 @@ struct TransactionFrame {
     bytes_left: usize,
     /// The bytes of the description, which follows the effects and is skipped.
     description_left: usize,
-    keyed: Option<Keyed>,
+    key_record: Option<KeyRecord>,
 }
 
 impl BodyReader {
-    /// With `skips_effects` the reader emits only [`EntryPiece::End`].
+    /// With `skips_effects` the reader emits only [`EntryItem::End`].
     pub fn new(header: &EntryHeader, skips_effects: bool) -> Self {
         Self {
             next: header.first,
@@ -283,8 +284,8 @@ impl BodyReader {
         }
     }
 
-    /// Consumes the next bytes of the body and calls `each` for every completed item.
-    pub fn feed(&mut self, bytes: &[u8], each: &mut impl FnMut(EntryPiece)) -> Result<(), EntryError> {
+    /// Consumes the next bytes of the body and calls `visit` for every completed item.
+    pub fn feed(&mut self, bytes: &[u8], visit: &mut impl FnMut(EntryItem)) -> Result<(), EntryError> {
         if self.rest.len() + bytes.len() < self.retry_bytes {
             self.rest.extend_from_slice(bytes);
             return Ok(());
@@ -296,7 +297,7 @@ impl BodyReader {
             joined.extend_from_slice(bytes);
             joined.as_slice()
         };
-        while self.step(&mut rest, each)? {}
+        while self.step(&mut rest, visit)? {}
         self.retry_bytes = self.open.as_ref().map_or(0, |open| open.bytes_left.min(2 * rest.len()));
         self.rest = if rest.len() == joined.len() { joined } else { rest.to_vec() };
         Ok(())
@@ -314,7 +315,7 @@ impl BodyReader {
     }
 
     /// Reads one effect, header or end marker. Returns false if more input is needed or the body is complete.
-    fn step(&mut self, bytes: &mut &[u8], each: &mut impl FnMut(EntryPiece)) -> Result<bool, EntryError> {
+    fn step(&mut self, bytes: &mut &[u8], visit: &mut impl FnMut(EntryItem)) -> Result<bool, EntryError> {
         let Some(open) = &mut self.open else { return self.begin(bytes) };
         if open.bytes_left == 0 {
             if open.effects_left != 0 && !self.skips_effects {
@@ -326,9 +327,9 @@ impl BodyReader {
             if open.description_left > 0 {
                 return Ok(false);
             }
-            let keyed = open.keyed.take();
+            let key_record = open.key_record.take();
             self.open = None;
-            each(EntryPiece::End(self.next, keyed));
+            visit(EntryItem::End(self.next, key_record));
             self.next += 1;
             return Ok(true);
         }
@@ -341,7 +342,7 @@ impl BodyReader {
         if open.effects_left == 0 {
             return Err(corrupt("trailing bytes after a transaction's effects"));
         }
-        let (mut encoded, is_whole) = match bytes.split_at_checked(open.bytes_left) {
+        let (mut encoded, is_complete) = match bytes.split_at_checked(open.bytes_left) {
             Some((encoded, _)) => (encoded, true),
             None => (*bytes, false),
         };
@@ -352,10 +353,10 @@ impl BodyReader {
                 *bytes = &bytes[used..];
                 open.bytes_left -= used;
                 open.effects_left -= 1;
-                each(EntryPiece::Effect(self.next, effect));
+                visit(EntryItem::Effect(self.next, effect));
                 Ok(true)
             }
-            Err(error) if is_whole => Err(error.into()),
+            Err(error) if is_complete => Err(error.into()),
             // The rest of this effect is in a later part.
             Err(_) => Ok(false),
         }
@@ -366,28 +367,28 @@ impl BodyReader {
         if self.next > self.last {
             return Ok(false);
         }
-        let Some((head, rest)) = bytes.split_first_chunk::<TRANSACTION_HEAD_BYTES>() else {
+        let Some((frame, rest)) = bytes.split_first_chunk::<TRANSACTION_HEADER_BYTES>() else {
             return Ok(false);
         };
-        let [effects_left, bytes_left, keys, description_left] = transaction_head(head)?;
+        let [effects_left, bytes_left, keys, description_left] = parse_frame_header(frame)?;
         if effects_left > bytes_left || bytes_left > TRANSACTION_BYTES_MAX {
             return Err(corrupt("transaction length mismatch"));
         }
         let Some((keys, rest)) = rest.split_at_checked(keys) else { return Ok(false) };
-        let keyed = if keys.is_empty() {
+        let key_record = if keys.is_empty() {
             None
         } else {
             let unreadable = |error| corrupt(&format!("a transaction's keys cannot be read: {error}"));
-            Some(Keyed::decode(keys).map_err(unreadable)?)
+            Some(KeyRecord::decode(keys).map_err(unreadable)?)
         };
         *bytes = rest;
-        self.open = Some(TransactionFrame { effects_left, bytes_left, description_left, keyed });
+        self.open = Some(TransactionFrame { effects_left, bytes_left, description_left, key_record });
         Ok(true)
     }
 }
 
-fn transaction_head(mut head: &[u8]) -> Result<[usize; 4], FormatError> {
-    Ok(head.take_borsh::<[u32; 4]>()?.map(|number| number as usize))
+fn parse_frame_header(mut frame: &[u8]) -> Result<[usize; 4], FormatError> {
+    Ok(frame.take_borsh::<[u32; 4]>()?.map(|number| number as usize))
 }
 
 /// The transactions of one entry, as the history keeps them.
@@ -399,19 +400,24 @@ pub struct EntryRecords {
 }
 
 impl EntryRecords {
-    /// Copies the transactions from the bodies of all parts. Effects that are longer than `effects_bytes_max` are left out.
-    pub fn of(header: &EntryHeader, bodies: &[Bytes], effects_bytes_max: usize) -> Result<Self, EntryError> {
+    /// Copies the transactions from the bodies of all parts. Effects that are longer than `effects_bytes_max`
+    /// are omitted.
+    pub fn from_parts(
+        header: &EntryHeader,
+        bodies: &[Bytes],
+        effects_bytes_max: usize,
+    ) -> Result<Self, EntryError> {
         let mut body = JoinedBodies { current: &[], others: bodies.iter() };
         let mut records = Self { bytes: Vec::new(), last: Position::default(), last_uncaptured: None };
-        let (out, mut head) = (&mut records.bytes, Vec::with_capacity(TRANSACTION_HEAD_BYTES));
+        let (out, mut frame) = (&mut records.bytes, Vec::with_capacity(TRANSACTION_HEADER_BYTES));
         for number in header.first..=header.last() {
-            head.clear();
-            body.take(TRANSACTION_HEAD_BYTES, Some(&mut head))?;
-            let [_, effects, keys, description] = transaction_head(&head)?;
+            frame.clear();
+            body.take(TRANSACTION_HEADER_BYTES, Some(&mut frame))?;
+            let [_, effects, keys, description] = parse_frame_header(&frame)?;
             body.take(keys, None)?;
-            let is_kept = effects <= effects_bytes_max;
-            put_optional_length(is_kept.then_some(effects), out);
-            body.take(effects, is_kept.then_some(out))?;
+            let is_retained = effects <= effects_bytes_max;
+            put_optional_length(is_retained.then_some(effects), out);
+            body.take(effects, is_retained.then_some(out))?;
             out.put_uint(description as u64);
             body.take(description, Some(out))?;
             let record = Record::parse(number, None, &out[out.len() - description..])?;
@@ -436,9 +442,9 @@ impl JoinedBodies<'_> {
             if self.current.is_empty() {
                 self.current = self.others.next().ok_or_else(|| corrupt("a transaction is truncated"))?;
             }
-            let piece = self.current.take_slice(count.min(self.current.len()))?;
-            out.iter_mut().for_each(|out| out.extend_from_slice(piece));
-            count -= piece.len();
+            let chunk = self.current.take_slice(count.min(self.current.len()))?;
+            out.iter_mut().for_each(|out| out.extend_from_slice(chunk));
+            count -= chunk.len();
         }
         Ok(())
     }

@@ -8,12 +8,12 @@ use samyama_graph::{Draft, Effect, View};
 use samyama_raft::Leadership;
 
 use crate::engine::WriteResult;
-use crate::entry::{BodyReader, Entry, EntryBuilder, EntryPiece, EntryRecords, WriterEpoch};
+use crate::entry::{BodyReader, Entry, EntryBuilder, EntryItem, EntryRecords, WriterEpoch};
 use crate::history::History;
 use crate::history::changes::{self, CaptureMode};
 use crate::history::record::{Description, Origin};
 use crate::history::segment::{HistorySegment, Position};
-use crate::keys::{ForwardKey, KeyTable, Keyed, TransactionKeys};
+use crate::keys::{ForwardKey, KeyRecord, KeyTable, TransactionKeys};
 use crate::state_machine::snapshot::{self, Content, SnapshotState};
 use crate::stored_results;
 
@@ -21,14 +21,18 @@ use crate::stored_results;
 pub fn entry(bytes: &[u8]) {
     let Ok(entry) = Entry::parse(&Bytes::copy_from_slice(bytes)) else { return };
     let (mut reader, mut draft) = (BodyReader::new(&entry.header, false), Draft::default());
-    let fed = reader.feed(&entry.body, &mut |piece| match piece {
-        EntryPiece::Effect(_, effect) => drop(draft.apply(&effect)),
-        EntryPiece::End(_, keyed) => drop(keyed.map(|keyed| stored_results::read(&keyed.stored_results))),
+    let fed = reader.feed(&entry.body, &mut |item| match item {
+        EntryItem::Effect(_, effect) => drop(draft.apply(&effect)),
+        EntryItem::End(_, key_record) => {
+            drop(key_record.map(|key_record| stored_results::read(&key_record.stored_results)))
+        }
     });
     drop(fed.and_then(|()| reader.finish()));
-    let Ok(records) = EntryRecords::of(&entry.header, &[entry.body], usize::MAX) else { return };
-    let mut history =
-        History::after(Position { number: entry.header.first.saturating_sub(1), ..Position::default() });
+    let Ok(records) = EntryRecords::from_parts(&entry.header, &[entry.body], usize::MAX) else { return };
+    let mut history = History::starting_at(Position {
+        number: entry.header.first.saturating_sub(1),
+        ..Position::default()
+    });
     history.set_bytes_max(usize::MAX);
     history.append(records.bytes, records.last, None);
     for record in history.segment_with(entry.header.first).iter().flat_map(HistorySegment::records) {
@@ -41,7 +45,7 @@ pub fn snapshot(mut bytes: &[u8]) {
     drop(snapshot::read(&mut bytes));
 }
 
-fn keyed() -> Keyed {
+fn key_record() -> KeyRecord {
     let forward = ForwardKey { node: 1, incarnation: 2, sequence: 3, resolved_below: 1 };
     let mut stored_results = Vec::new();
     stored_results::record(
@@ -51,10 +55,10 @@ fn keyed() -> Keyed {
         &mut stored_results,
     );
     let keys = TransactionKeys { forward: Some(forward), client: Some(Arc::from("key")) };
-    Keyed {
+    KeyRecord {
         keys,
         is_abandoned: false,
-        stamp_ms: 1,
+        timestamp_ms: 1,
         table_bytes_max: 1 << 20,
         stored_results: stored_results.into(),
     }
@@ -70,16 +74,16 @@ pub fn sample_entry(effects: &[Effect]) -> Option<Vec<u8>> {
     let (origin, mode) = (&Origin::default(), CaptureMode::Full);
     let description =
         Description { draft: &draft, commit_us: 1, origin, mode, changes_bytes_max: usize::MAX };
-    builder.push(effects, Some(&keyed()), &description).ok()?;
+    builder.push(effects, Some(&key_record()), &description).ok()?;
     builder.finish().1.first().map(|payload| payload.to_vec())
 }
 
 /// Returns the valid content of a snapshot with this graph and with keys.
 pub fn sample_snapshot(view: View) -> Option<Vec<u8>> {
     let (mut keys, mut bytes) = (KeyTable::default(), Vec::new());
-    keys.record(keyed(), 1, 1);
+    keys.record(key_record(), 1, 1);
     let (history, state) =
-        (History::after(Position::first(&view)), SnapshotState { view, ..SnapshotState::default() });
+        (History::starting_at(Position::initial(&view)), SnapshotState { view, ..SnapshotState::default() });
     snapshot::write(&Content { state, keys, history }, &mut bytes).ok()?;
     Some(bytes)
 }

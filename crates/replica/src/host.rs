@@ -32,9 +32,9 @@ pub trait Host: Send + Sync + 'static {
     /// Yields to other ready tasks.
     fn yield_now(&self) -> Boxed<()>;
     /// Runs blocking work on a pool thread.
-    fn on_pool(&self, work: Box<dyn FnOnce() + Send>);
+    fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send>);
     /// Runs blocking work at a low priority. Any thread may call it, and shutdown does not wait for it.
-    fn in_background(&self, work: Box<dyn FnOnce() + Send>);
+    fn spawn_background(&self, work: Box<dyn FnOnce() + Send>);
     /// Delays the end of background work that is about to be repeated.
     fn pause(&self, time: Duration);
     /// Runs blocking work on this thread after migrating its other tasks.
@@ -44,13 +44,13 @@ pub trait Host: Send + Sync + 'static {
 }
 
 thread_local! {
-    static KEEPS_TASKS: Cell<bool> = const { Cell::new(false) };
+    static PINS_TASKS: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Makes [`Host::in_place`] block this thread without migrating its tasks, so that its runtime never gains a
 /// thread.
 pub fn pin_tasks_to_thread() {
-    KEEPS_TASKS.set(true);
+    PINS_TASKS.set(true);
 }
 
 /// The production host.
@@ -82,11 +82,11 @@ impl Host for Tokio {
         Box::pin(tokio::task::yield_now())
     }
 
-    fn on_pool(&self, work: Box<dyn FnOnce() + Send>) {
+    fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send>) {
         tokio::task::spawn_blocking(work);
     }
 
-    fn in_background(&self, work: Box<dyn FnOnce() + Send>) {
+    fn spawn_background(&self, work: Box<dyn FnOnce() + Send>) {
         let spawned = panics::spawn_thread("samyama-build", move || {
             lower_priority();
             work();
@@ -102,7 +102,7 @@ impl Host for Tokio {
 
     fn in_place(&self, work: &mut dyn FnMut()) {
         match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-            Ok(RuntimeFlavor::MultiThread) if !KEEPS_TASKS.get() => tokio::task::block_in_place(work),
+            Ok(RuntimeFlavor::MultiThread) if !PINS_TASKS.get() => tokio::task::block_in_place(work),
             _ => work(),
         }
     }
@@ -135,7 +135,8 @@ pub fn in_place<T>(host: &dyn Host, work: impl FnOnce() -> T) -> T {
     result.unwrap_or_else(|| unreachable!("a host runs its work exactly once"))
 }
 
-/// Like [`Iterator::find_map`], but moves the other tasks of this thread away after a time slice. The simulator has no ticks.
+/// Like [`Iterator::find_map`], but migrates this thread's other tasks after a time slice. The simulator has
+/// no ticks.
 pub fn find_in_place<T, F>(
     mut items: impl Iterator<Item = T>,
     mut test: impl FnMut(T) -> Option<F>,
@@ -150,7 +151,7 @@ pub fn find_in_place<T, F>(
 }
 
 /// Returns the result of `work`, or None if it takes longer than `limit`.
-pub async fn within<T>(host: &dyn Host, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
+pub async fn with_timeout<T>(host: &dyn Host, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
     let work = std::pin::pin!(work);
     match select(work, host.sleep_until(host.now() + limit)).await {
         Either::Left((done, _)) => Some(done),
@@ -168,9 +169,9 @@ mod tests {
     fn background_work_that_starts_more_keeps_its_priority() {
         let (sender, priorities) = mpsc::channel();
         let report = move || sender.send(rustix::process::getpriority_process(None)).expect("the test waits");
-        Tokio.in_background(Box::new(move || {
+        Tokio.spawn_background(Box::new(move || {
             report();
-            Tokio.in_background(Box::new(report));
+            Tokio.spawn_background(Box::new(report));
         }));
         assert_eq!(priorities.recv(), priorities.recv());
     }

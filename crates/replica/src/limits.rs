@@ -17,7 +17,7 @@ pub const WRITER_ROWS_MAX: usize = 4_000;
 /// caches and a statement's untracked allowance. There can be a thousand such threads.
 pub const THREAD_BYTES: usize = 1024 * 1024;
 /// This many writes of a database run on the pool without a reservation, so that a full node accepts deletions and commands.
-pub const POOL_WRITES_FREE: usize = 4;
+pub const UNRESERVED_POOL_WRITES: usize = 4;
 
 /// A statement fails with a retryable error after this many reruns. Its pending lock usually makes one
 /// enough.
@@ -69,7 +69,7 @@ pub const CLIENT_KEY_BYTES_MAX: usize = 128;
 /// The capacity of the idempotency key table. Beyond it, old keys are evicted or new ones rejected.
 pub const CLIENT_KEYS_MAX: usize = 262_144;
 
-/// The size limit for idempotency keys and their results, further capped by `Bounds::retained_bytes_max`.
+/// The size limit for idempotency keys and their results, further capped by `WriterLimits::retained_bytes_max`.
 pub const CLIENT_KEYS_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The minimum retention of an idempotency key, by the leaders' clocks: twice the drivers' retry window.
@@ -133,7 +133,7 @@ pub const INLINE_READ_BUDGET: Duration = Duration::from_millis(1);
 pub const TRANSACTION_EFFECTS_MAX: usize = 4_000_000;
 
 /// Result rows up to this size need no reservation, so small writes avoid a contended counter.
-pub const WRITE_ROWS_BYTES_FREE: usize = 8 * 1024;
+pub const UNRESERVED_ROWS_BYTES: usize = 8 * 1024;
 
 /// The history tail is sealed into a segment at this size. Until then each reader copies it.
 pub const HISTORY_SEGMENT_BYTES_TARGET: usize = 16 * 1024;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use samyama_raft::{LogIndex, ReadError};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-use crate::host::{Boxed, Host, within};
+use crate::host::{Boxed, Host, with_timeout};
 use crate::limits::READ_RETRY_DELAY;
 
 type ReadReply = oneshot::Sender<Result<LogIndex, ReadError>>;
@@ -17,7 +17,7 @@ type ReadReply = oneshot::Sender<Result<LogIndex, ReadError>>;
 const ROUNDS_MAX: usize = 2;
 
 pub struct ReadIndexBatcher {
-    arrivals: mpsc::UnboundedSender<(Duration, ReadReply)>,
+    requests: mpsc::UnboundedSender<(Duration, ReadReply)>,
     host: Arc<dyn Host>,
 }
 
@@ -27,7 +27,7 @@ impl ReadIndexBatcher {
         host: Arc<dyn Host>,
         request_index: impl Fn(Duration) -> Boxed<Result<LogIndex, ReadError>> + Send + 'static,
     ) -> Self {
-        let (arrivals, mut waiting) = mpsc::unbounded_channel::<(Duration, ReadReply)>();
+        let (requests, mut waiting) = mpsc::unbounded_channel::<(Duration, ReadReply)>();
         let tasks = Arc::clone(&host);
         host.spawn(Box::pin(async move {
             let rounds = Arc::new(Semaphore::new(ROUNDS_MAX));
@@ -56,7 +56,7 @@ impl ReadIndexBatcher {
                 }));
             }
         }));
-        Self { arrivals, host }
+        Self { requests, host }
     }
 
     /// Returns a locally applied log index that covers every write acknowledged before this call. While there
@@ -64,12 +64,12 @@ impl ReadIndexBatcher {
     pub async fn read_index(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
         let deadline = self.host.now() + timeout;
         loop {
-            let left = deadline.saturating_duration_since(self.host.now());
-            match self.request_index(left).await {
-                Err(ReadError::NoLeader | ReadError::NoQuorum) if !left.is_zero() => {
-                    self.host.sleep_until(self.host.now() + READ_RETRY_DELAY.min(left)).await;
+            let remaining = deadline.saturating_duration_since(self.host.now());
+            match self.request_index(remaining).await {
+                Err(ReadError::NoLeader | ReadError::NoQuorum) if !remaining.is_zero() => {
+                    self.host.sleep_until(self.host.now() + READ_RETRY_DELAY.min(remaining)).await;
                 }
-                done => return done,
+                result => return result,
             }
         }
     }
@@ -77,8 +77,8 @@ impl ReadIndexBatcher {
     async fn request_index(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
         let (reply, response) = oneshot::channel();
         let stopped = || ReadError::Fatal("the node has stopped".into());
-        self.arrivals.send((timeout, reply)).map_err(|_| stopped())?;
-        match within(&*self.host, timeout, response).await {
+        self.requests.send((timeout, reply)).map_err(|_| stopped())?;
+        match with_timeout(&*self.host, timeout, response).await {
             Some(response) => response.map_err(|_| stopped())?,
             None => Err(ReadError::Timeout),
         }

@@ -45,8 +45,8 @@ pub struct StoredEntities {
 
 impl Entities for StoredEntities {
     fn node(&self, id: NodeId) -> NodeRecord {
-        let nothing = NodeRecord { labels: Vec::new(), properties: Vec::new() };
-        self.records.nodes.get(&id).cloned().unwrap_or(nothing)
+        let empty = NodeRecord { labels: Vec::new(), properties: Vec::new() };
+        self.records.nodes.get(&id).cloned().unwrap_or(empty)
     }
 
     fn relationship(&self, id: RelationshipId) -> Option<RelationshipRecord> {
@@ -87,8 +87,8 @@ fn record_rows(scope: ReadScope, result: &WriteResult, stored_results: &mut Vec<
     }
     stored_results.put_u32(width as u32);
     stored_results.put_u32(result.rows.iter().map(|batch| batch.rows as u32).sum());
-    let nothing = View::default();
-    let graph: &Graph = result.entities.as_ref().unwrap_or(&nothing);
+    let empty = View::default();
+    let graph: &Graph = result.entities.as_ref().unwrap_or(&empty);
     let entities = GraphEntities { graph, uuid: "" };
     let (mut records, mut bytes) = (EntityRecords::default(), 0);
     for value in result.rows.iter().flat_map(|batch| &batch.values) {
@@ -214,8 +214,8 @@ mod tests {
         assert!(matches!(node.properties.as_slice(), [(key, Value::Integer(7))] if key.as_ref() == "k"));
         assert_eq!(all[1].rows.as_ref().map(|rows| rows.rows), Some(0));
         for length in 1..bytes.len() {
-            let whole = read(&bytes[..length]).map_or(0, |all| all.len());
-            assert!(whole < 2, "truncation to {length} bytes went undetected");
+            let decoded = read(&bytes[..length]).map_or(0, |all| all.len());
+            assert!(decoded < 2, "truncation to {length} bytes went undetected");
         }
     }
 

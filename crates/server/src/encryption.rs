@@ -139,7 +139,7 @@ impl Encryption {
             tokio::time::sleep(CERTIFICATE_POLL_INTERVAL).await;
             let watched = Arc::clone(certificates);
             // File I/O may hang.
-            match tokio::task::spawn_blocking(move || watched.look()).await {
+            match tokio::task::spawn_blocking(move || watched.reload_if_changed()).await {
                 Ok(Some(Ok(()))) => {
                     if let (Some(sender), Some(new)) = (&self.peer_tls, certificates.peer_tls()) {
                         sender.send_replace(new);

@@ -22,7 +22,7 @@ pub fn raise_limit() -> u64 {
 /// Returns the Bolt connection limit that leaves the reserve intact. A cluster member may need a second
 /// socket per client for forwarding.
 pub fn connections_max(config: &Config, files_max: u64) -> usize {
-    let sockets = if config.is_alone() { 1 } else { 2 };
+    let sockets = if config.is_standalone() { 1 } else { 2 };
     // With a very low limit, there are few connections, but the node still works.
     let possible = (files_max.saturating_sub(RESERVED).max(files_max / 4) / sockets).max(1);
     let wanted = config.limits.connections_max;

@@ -97,7 +97,7 @@ impl BoltListener {
                 if forwarded_by.is_none() {
                     throttle.pause(address).await;
                 }
-                failpoints::pass(Failpoint::Connection);
+                failpoints::hit(Failpoint::Connection);
                 bolt_listener.serve_bolt(stream, forwarded_by, Arc::clone(&connection)).await
             });
             // Unwind-safe: a connection owns all its state and releases it on drop, as on a disconnect.
@@ -200,7 +200,7 @@ pub async fn members(
     while let Some((from, stream)) = streams.recv().await {
         bolt_listener.node_context.connections.forwarded_in.fetch_add(1, Ordering::Relaxed);
         // The stream was accepted by the Raft runtime.
-        match stream.move_here() {
+        match stream.move_to_current_runtime() {
             Ok(stream) => bolt_listener.serve(stream, Some(from)).await,
             Err(error) => tracing::warn!(from, %error, "could not accept a forwarded connection"),
         }

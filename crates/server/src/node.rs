@@ -20,7 +20,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use samyama_base::directory::reserve_standard_streams;
 use samyama_base::failpoints;
-use samyama_base::panics::{self, EndNode, Fatal};
+use samyama_base::panics::{self, Fatal, FatalHandler};
 use samyama_base::polling::Poller;
 use samyama_base::ticks::Ticker;
 use samyama_config::Config;
@@ -102,11 +102,12 @@ impl Node {
         procedures: Arc<ProcedureRegistry>,
     ) -> io::Result<Node> {
         logging::init(config);
-        panics::watch();
+        panics::install_hook();
         let lifecycle = Arc::new(Lifecycle::default());
         let end_node = lifecycle.end_node();
-        let node =
-            panics::on_behalf_of(end_node, || Self::start_threads(config, frontend, procedures, lifecycle))?;
+        let node = panics::with_fatal_handler(end_node, || {
+            Self::start_threads(config, frontend, procedures, lifecycle)
+        })?;
         failpoints::arm_from_environment();
         Ok(node)
     }
@@ -442,7 +443,7 @@ fn open_log(
     let OpeningLog { thread, process, member } =
         start_opening(raft_config, config.node.poll_time(), machine, Arc::clone(inbound))?;
     let process = process.recv().map_err(|_| raft_thread_ended())?.map_err(in_directory)?;
-    starting.follow(process.start_progress());
+    starting.follow(process.startup_progress());
     locked()?;
     let member = wait_for_member(&member, starting).map_err(in_directory)?;
     Ok(SystemLog { consensus: Consensus::Raft(member), process: Some(process), thread: Some(thread) })
@@ -518,7 +519,7 @@ fn with_directory_context(directory: &str, error: io::Error) -> io::Error {
 }
 
 /// Creates the serving runtime, with a thread for each core.
-fn serving_runtime(end_node: EndNode, config: &Config) -> io::Result<Runtime> {
+fn serving_runtime(end_node: FatalHandler, config: &Config) -> io::Result<Runtime> {
     // Every connection can run a long write, and one user's writes must not starve reads of threads.
     let writes_max = config.limits.connections_max.min(usize::MAX / 2);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -537,7 +538,7 @@ fn serving_runtime(end_node: EndNode, config: &Config) -> io::Result<Runtime> {
 }
 
 /// Creates the runtime to which [`Isolation`] moves tasks.
-fn isolated_runtime(end_node: EndNode, workers: usize) -> io::Result<Runtime> {
+fn isolated_runtime(end_node: FatalHandler, workers: usize) -> io::Result<Runtime> {
     Builder::new_multi_thread()
         .worker_threads(workers)
         .thread_name("samyama-isolate")

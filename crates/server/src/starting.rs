@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use samyama_raft::{StartProgress, StartState, StartStep};
+use samyama_raft::{StartupProgress, StartupState, StartupStep};
 use samyama_session::memory::MemoryManager;
 use samyama_session::memory::meter::{self, MemoryLimit};
 use samyama_session::node::lifecycle::Lifecycle;
@@ -27,7 +27,7 @@ pub struct Starting {
     pub memory: Arc<MemoryManager>,
     pub node: Arc<Lifecycle>,
     /// None until the data directory is open.
-    progress: OnceLock<Arc<StartProgress>>,
+    progress: OnceLock<Arc<StartupProgress>>,
     began: Instant,
     /// The number of progress messages logged.
     lines: AtomicU32,
@@ -48,7 +48,7 @@ impl Starting {
     }
 
     /// Starts monitoring snapshot and log loading, and aborts if memory runs out.
-    pub fn follow(&self, progress: &Arc<StartProgress>) {
+    pub fn follow(&self, progress: &Arc<StartupProgress>) {
         let (rejection, memory) = (Arc::clone(&self.rejection), Arc::clone(&self.memory));
         let initial_bytes = memory.stats().used_bytes;
         progress.guard(Some(Box::new(move |state, next_bytes| {
@@ -65,8 +65,8 @@ impl Starting {
         drop(self.progress.set(Arc::clone(progress)));
     }
 
-    fn state(&self) -> StartState {
-        let opens = StartState { step: StartStep::Opens, done: 0, all: 0, snapshot_bytes_left: 0 };
+    fn state(&self) -> StartupState {
+        let opens = StartupState { step: StartupStep::Open, done: 0, total: 0, snapshot_bytes_left: 0 };
         self.progress.get().map_or(opens, |progress| progress.state())
     }
 
@@ -103,38 +103,38 @@ impl Starting {
 }
 
 /// Returns whether too little memory is left to continue.
-fn is_memory_low(limit: &MemoryLimit, state: StartState, next_bytes: u64) -> bool {
+fn is_memory_low(limit: &MemoryLimit, state: StartupState, next_bytes: u64) -> bool {
     let least = (limit.bytes / 100 * LEFT_PERCENT).min(LEFT_BYTES_ENOUGH);
-    let next = if state.step == StartStep::AppliesLog { next_bytes * MEMORY_PER_ENTRY_BYTE } else { 0 };
+    let next = if state.step == StartupStep::ReplayLog { next_bytes * MEMORY_PER_ENTRY_BYTE } else { 0 };
     // A graph takes more memory than its snapshot takes on disk.
     limit.left_bytes < (least + next).max(state.snapshot_bytes_left)
 }
 
-fn percent(StartState { done, all, .. }: StartState) -> u64 {
-    (done * 100).checked_div(all).unwrap_or(0)
+fn percent(StartupState { done, total, .. }: StartupState) -> u64 {
+    (done * 100).checked_div(total).unwrap_or(0)
 }
 
-fn describe(state: StartState) -> String {
-    let StartState { step, done, all, .. } = state;
+fn describe(state: StartupState) -> String {
+    let StartupState { step, done, total, .. } = state;
     let percent = percent(state);
-    let in_mib = |message| format!("{message}, {percent} % ({} of {} MiB)", done / MIB, all / MIB);
+    let in_mib = |message| format!("{message}, {percent} % ({} of {} MiB)", done / MIB, total / MIB);
     match step {
-        StartStep::Opens => "opening the data directory".into(),
-        StartStep::ReadsLog => in_mib("step 1 of 3, reading the log"),
-        StartStep::ReadsSnapshot => in_mib("step 2 of 3, reading the snapshot"),
-        StartStep::AppliesLog => {
-            format!("step 3 of 3, applying the log, {percent} % ({done} of {all} entries)")
+        StartupStep::Open => "opening the data directory".into(),
+        StartupStep::ReadLog => in_mib("step 1 of 3, reading the log"),
+        StartupStep::ReadSnapshot => in_mib("step 2 of 3, reading the snapshot"),
+        StartupStep::ReplayLog => {
+            format!("step 3 of 3, applying the log, {percent} % ({done} of {total} entries)")
         }
     }
 }
 
 /// Returns the out-of-memory message, with an estimate of the memory required.
-fn too_large(state: StartState, limit: &MemoryLimit, used_bytes: u64, initial_bytes: u64) -> String {
+fn too_large(state: StartupState, limit: &MemoryLimit, used_bytes: u64, initial_bytes: u64) -> String {
     let grown = used_bytes.saturating_sub(initial_bytes);
     let needed = match state.step {
         // Memory grows in proportion to progress only while loading the snapshot.
-        StartStep::ReadsSnapshot if state.done > 0 => {
-            let whole = u128::from(grown) * u128::from(state.all) / u128::from(state.done);
+        StartupStep::ReadSnapshot if state.done > 0 => {
+            let whole = u128::from(grown) * u128::from(state.total) / u128::from(state.done);
             // The node needs a fifth of the machine's memory beyond the graph.
             let bytes = (initial_bytes + whole as u64) / 4 * 5;
             format!("about {} MiB", bytes / MIB)
@@ -158,10 +158,10 @@ mod tests {
 
     #[test]
     fn the_out_of_memory_message_includes_an_estimate() {
-        let state = StartState {
-            step: StartStep::ReadsSnapshot,
+        let state = StartupState {
+            step: StartupStep::ReadSnapshot,
             done: 50 * MIB,
-            all: 200 * MIB,
+            total: 200 * MIB,
             snapshot_bytes_left: 0,
         };
         let limit = MemoryLimit { name: "the cgroup /x".into(), bytes: 400 * MIB, left_bytes: 10 * MIB };

@@ -20,7 +20,7 @@ use samyama_api::{
 };
 use samyama_base::clock::now_ns;
 use samyama_base::histogram::Histogram;
-use samyama_base::shards::{SHARDS, own_shard};
+use samyama_base::shards::{SHARDS, current_shard};
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Map, Value};
 use samyama_session::admit::is_from_session;
@@ -66,7 +66,7 @@ fn count(counter: &AtomicU64) {
 
 impl StatementMetrics {
     fn own(&self) -> &Shard {
-        &self.shards[own_shard()]
+        &self.shards[current_shard()]
     }
 
     /// Returns the sum of one counter over all threads.
@@ -358,12 +358,12 @@ impl Session for MeteredSession {
         self.session.announce(ahead);
     }
 
-    fn looks_ahead(&self) -> bool {
-        self.session.looks_ahead()
+    fn supports_lookahead(&self) -> bool {
+        self.session.supports_lookahead()
     }
 
-    fn owes_outcome(&self) -> bool {
-        self.session.owes_outcome()
+    fn has_pending_outcome(&self) -> bool {
+        self.session.has_pending_outcome()
     }
 
     fn delivery_failure(&self, cause: Failure) -> Failure {
@@ -392,8 +392,8 @@ impl Session for MeteredSession {
         reply
     }
 
-    async fn rest(&mut self) -> Infallible {
-        self.session.rest().await
+    async fn wait_while_idle(&mut self) -> Infallible {
+        self.session.wait_while_idle().await
     }
 
     async fn reset(&mut self) {

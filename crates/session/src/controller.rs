@@ -55,9 +55,9 @@ pub async fn maintain_placement(node_context: Arc<NodeContext>, seed: Option<Str
 async fn have_all_met(node_context: &NodeContext) -> bool {
     let members = node_context.system().raft.status().members;
     let Some(replicas) = node_context.replicas() else { return members.len() == 1 };
-    let reports = replicas.ask_for_reports().await;
+    let reports = replicas.fetch_reports().await;
     !members.is_empty()
-        && members.iter().all(|member| reports.0.get(&member.id).is_some_and(|report| report.has_met_all))
+        && members.iter().all(|member| reports.0.get(&member.id).is_some_and(|report| report.knows_all_peers))
 }
 
 /// Runs an internal procedure as a transaction of `system`, on the writer of this node.
@@ -90,7 +90,7 @@ pub async fn run_command(
         resources: Arc::new(Arc::new(state).resources()),
         security: SecurityContext::default(),
         keys: TransactionKeys::default(),
-        takes_key: false,
+        claims_key: false,
         digest: 0,
         waits: CompletedWaits::default(),
         origin: None,

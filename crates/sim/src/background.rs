@@ -1,7 +1,7 @@
-//! The other groups of each node, in runs in which the checked database does not belong to the system group.
-//! All groups share the log, the network and the heartbeats of their nodes. The background groups are lightly
-//! loaded: each leader writes periodically, and the state is a chain of checksums, which must be the same on
-//! all nodes and across restarts.
+//! Background groups, for runs in which the database under test is not in the system group. All groups share
+//! the log, the network and the heartbeats of their nodes. The background groups are lightly loaded: each
+//! leader writes periodically, and the state is a chain of checksums, which must be the same on all nodes and
+//! across restarts.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -19,61 +19,63 @@ use samyama_raft::{
 
 use crate::platform::process::SimProcess;
 use crate::platform::runtime::{Simulated, sleep};
-use crate::replicas::checksum::{Saved, decode};
+use crate::replicas::checksum::{ChecksumSnapshot, decode};
 use crate::replicas::host::directory;
 
 const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The lowest id of the additional groups.
-const FURTHER_FROM: u32 = 100;
+const FIRST_EXTRA_GROUP: u32 = 100;
 
-/// The checksum after each entry, as the first node has computed it.
-pub type Links = Arc<Mutex<BTreeMap<(GroupId, LogIndex), u32>>>;
+/// The checksum after each entry, as computed by the first node to apply it.
+pub type Checksums = Arc<Mutex<BTreeMap<(GroupId, LogIndex), u32>>>;
 
 /// The state machine of these groups.
-struct Chain {
+struct ChecksumChain {
     group: GroupId,
     process: Arc<SimProcess>,
-    links: Links,
+    checksums: Checksums,
     last: u32,
 }
 
-/// Opens the system group of a node, and `further` more.
+/// Opens the system group of a node, and `extra` more.
 pub async fn open(
     process: &Arc<SimProcess>,
-    links: &Links,
+    checksums: &Checksums,
     config: &NodeConfig,
-    first: MemberEnvironment,
-    further: u32,
+    system: MemberEnvironment,
+    extra: u32,
 ) -> io::Result<Vec<Member<Simulated>>> {
-    let of_group = |id| {
+    let for_group = |id| {
         let snapshots = directory(&process.drive, GroupId(id), Some(process));
-        (GroupId(id), first.of_group(Some(snapshots), true))
+        (GroupId(id), system.for_group(Some(snapshots), true))
     };
-    let others: Vec<_> = (FURTHER_FROM..FURTHER_FROM + further).map(of_group).collect();
+    let others: Vec<_> = (FIRST_EXTRA_GROUP..FIRST_EXTRA_GROUP + extra).map(for_group).collect();
     let mut members = Vec::new();
-    for (group, environment) in [(GroupId::SYSTEM, first)].into_iter().chain(others) {
-        let chain = Chain { group, process: Arc::clone(process), links: Arc::clone(links), last: 0 };
+    for (group, environment) in [(GroupId::SYSTEM, system)].into_iter().chain(others) {
+        let chain =
+            ChecksumChain { group, process: Arc::clone(process), checksums: Arc::clone(checksums), last: 0 };
         members.push(Member::open(config.clone(), group, Box::new(chain), environment).await?);
     }
     Ok(members)
 }
 
-impl StateMachine for Chain {
+impl StateMachine for ChecksumChain {
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied> {
         for CommittedEntry { index, payload, .. } in &entries {
             self.last = crc32c::crc32c_append(self.last, payload);
-            let known = *self.links.lock().entry((self.group, *index)).or_insert(self.last);
+            let known = *self.checksums.lock().entry((self.group, *index)).or_insert(self.last);
             if known != self.last || payload.iter().any(|byte| *byte != self.group.0 as u8) {
-                self.process
-                    .world
-                    .find(format!("node {} differs in group {} at {index}", self.process.node, self.group));
+                self.process.world.report_violation(format!(
+                    "node {} differs in group {} at {index}",
+                    self.process.node, self.group
+                ));
             }
         }
         entries.iter().map(|_| Applied::Done).collect()
     }
 
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
-        Box::new(Saved(self.last))
+        Box::new(ChecksumSnapshot(self.last))
     }
 
     fn decode_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {
@@ -88,11 +90,12 @@ impl StateMachine for Chain {
 }
 
 /// Writes into a group whenever this node leads it. The payload identifies the group.
-pub async fn write_on(member: Member<Simulated>, process: Arc<SimProcess>) {
+pub async fn write_periodically(member: Member<Simulated>, process: Arc<SimProcess>) {
     loop {
         sleep(process.world.delay(Duration::from_millis(30))).await;
         if member.current_leader() == Some(process.node) {
-            let payload = Bytes::from(vec![member.group().0 as u8; process.world.between(1, 300) as usize]);
+            let payload =
+                Bytes::from(vec![member.group().0 as u8; process.world.random_range(1, 300) as usize]);
             // It does not matter whether the write succeeds.
             drop(SimRuntime::timeout(PROPOSAL_TIMEOUT, member.propose(payload)).await);
             process.world.count("writes to other groups");

@@ -1,6 +1,6 @@
 //! Simulates clients. They write, increment counters, transfer money, read, and change registers by
 //! compare-and-set, at random nodes. Some look for the leader themselves, some let any node forward for them,
-//! and some send the same write again under an idempotency key until they have a response.
+//! and some retry a write under an idempotency key until they have a response.
 //!
 //! If a request definitely failed, the client tries another node. If no response comes, its outcome is
 //! unknown.
@@ -19,13 +19,13 @@ use samyama_replica::submit::{AttemptError, SubmitError};
 use samyama_replica::writer::{Rejection, Reply};
 
 use crate::cluster::{Cluster, NoResponse, Running};
-use crate::forwarding::{Write, pay_anywhere, write_anywhere};
+use crate::forwarding::{Write, forward_transaction, forward_write};
 use crate::history::{ClientOutcome, FinalState, History, bulk_rows};
 use crate::linearizability::RegisterCall;
 use crate::plans::{Plans, statement};
 use crate::platform::runtime::{Simulated, sleep};
 use crate::sessions::{
-    Attempt, ClientReply, Done, READ_TIMEOUT, Rows, pay_here, read_here, rows_of, write_here,
+    Attempt, ClientReply, Done, READ_TIMEOUT, Rows, linearizable_read, read_rows, run_transaction, run_write,
 };
 
 /// How often a client checks whether a pause is over.
@@ -38,7 +38,7 @@ const REGISTERS: usize = 3;
 /// later snapshot contains them.
 const LARGE_WRITES: u64 = 3;
 const LARGE_BYTES: usize = 2 << 20;
-/// If snapshots are sent in smaller chunks than this, the run has no large writes.
+/// Runs with smaller snapshot chunks than this have no large writes.
 const LARGE_CHUNK_BYTES_MIN: usize = 4096;
 /// After this many operations another register is used instead, so that the histories stay short enough to be
 /// checked.
@@ -49,14 +49,14 @@ pub struct Workload {
     pub cluster: Arc<Cluster>,
     pub plans: Plans,
     pub history: Arc<History>,
-    /// The number that the next write gets.
+    /// The serial number of the next write.
     serials: AtomicI64,
-    /// The number of large writes that are still to be made.
+    /// The number of large writes remaining.
     large_writes: AtomicU64,
-    is_over: AtomicBool,
+    is_stopped: AtomicBool,
     /// The number of registers so far, and those in use with the number of their operations.
     registers: Mutex<(u64, Vec<(String, u64)>)>,
-    began: Instant,
+    started: Instant,
 }
 
 impl Workload {
@@ -67,14 +67,14 @@ impl Workload {
             history,
             serials: AtomicI64::new(1),
             large_writes: AtomicU64::new(LARGE_WRITES),
-            is_over: AtomicBool::new(false),
+            is_stopped: AtomicBool::new(false),
             registers: Mutex::default(),
-            began: Simulated::now(),
+            started: Simulated::now(),
         })
     }
 
-    pub fn end(&self) {
-        self.is_over.store(true, Ordering::Relaxed);
+    pub fn stop(&self) {
+        self.is_stopped.store(true, Ordering::Relaxed);
     }
 
     fn serial(&self) -> i64 {
@@ -83,7 +83,7 @@ impl Workload {
 
     fn register(&self) -> String {
         let mut registers = self.registers.lock();
-        let at = self.cluster.world.between(0, REGISTERS as u64 - 1) as usize;
+        let at = self.cluster.world.random_range(0, REGISTERS as u64 - 1) as usize;
         while registers.1.len() <= at || registers.1[at].1 >= REGISTER_OPERATIONS {
             registers.0 += 1;
             let fresh = (format!("r{}", registers.0), 0);
@@ -94,71 +94,71 @@ impl Workload {
     }
 
     /// Prepares the graph: accounts with money, and a constraint. Retries until both exist.
-    pub async fn open(self: &Arc<Self>) {
+    pub async fn initialize(self: &Arc<Self>) {
         let accounts = [("count", Value::Integer(ACCOUNTS)), ("balance", Value::Integer(BALANCE))];
         while self.write(&self.plans.open_accounts, &accounts).await.is_err() {}
         // If the response is lost, a second attempt fails because the constraint exists. So the result does
         // not matter.
-        drop(self.write(&self.plans.one_key, &[]).await);
-        while self.serials_seen().await.is_none() {}
-        let is_there = |running: &Running| running.replica.published().view.constraints().next().is_some();
-        while !self.cluster.all_running().iter().any(|(_, running)| is_there(running)) {
-            drop(self.write(&self.plans.one_key, &[]).await);
+        drop(self.write(&self.plans.unique_register_key, &[]).await);
+        while self.query_serials().await.is_none() {}
+        let exists = |running: &Running| running.replica.published().view.constraints().next().is_some();
+        while !self.cluster.all_running().iter().any(|(_, running)| exists(running)) {
+            drop(self.write(&self.plans.unique_register_key, &[]).await);
         }
     }
 
-    /// Returns whether all clients pause now. They do so for 2.5 of each 5 seconds, if the setup has pauses.
-    fn is_pause(&self) -> bool {
-        let elapsed_ms = (Simulated::now() - self.began).as_millis();
+    /// Returns whether clients are paused: for 2.5 of every 5 seconds, if the setup enables pauses.
+    fn is_paused(&self) -> bool {
+        let elapsed_ms = (Simulated::now() - self.started).as_millis();
         self.cluster.setup.has_pauses && elapsed_ms % 5_000 >= 2_500
     }
 
-    /// Runs one client until the workload is over.
+    /// Runs one client until the workload stops.
     pub async fn run_client(self: Arc<Self>, client: u64) {
         let world = &self.cluster.world;
-        while !self.is_over.load(Ordering::Relaxed) {
-            if self.is_pause() {
-                // Reads on a lease do not wake an idle group.
-                if world.chance(self.cluster.setup.leases / 4.0) {
+        while !self.is_stopped.load(Ordering::Relaxed) {
+            if self.is_paused() {
+                // Lease reads do not wake an idle group.
+                if world.chance(self.cluster.setup.lease_probability / 4.0) {
                     self.get().await;
                 }
                 sleep(PAUSE_POLL_INTERVAL).await;
                 continue;
             }
-            match world.between(0, 99) {
+            match world.random_range(0, 99) {
                 0..16 => self.write_one(client).await,
                 16..20 => self.change_schema().await,
                 20..26 => self.write_pipelined(client).await,
-                26..36 => self.count_up().await,
-                36..40 => self.count_up_under_key().await,
+                26..36 => self.increment().await,
+                36..40 => self.increment_with_key().await,
                 40..54 => self.put().await,
-                54..64 => self.exchange().await,
+                54..64 => self.compare_and_set().await,
                 64..80 => self.get().await,
                 80..90 => self.pay().await,
                 90..92 => self.write_bulk().await,
-                92..94 => self.fail().await,
+                92..94 => self.run_failing_statement().await,
                 94..97 => self.read_balances().await,
                 _ => self.read_serials().await,
             }
-            sleep(world.delay(self.cluster.setup.think)).await;
+            sleep(world.delay(self.cluster.setup.think_time)).await;
         }
     }
 
     async fn write_one(&self, client: u64) {
         let serial = self.serial();
-        let asked = self.history.ask();
-        let said = self.write(&self.plans.write, &write_parameters(serial, client as i64)).await;
-        if let Ok(Done { index, .. }) = said {
-            self.history.record_index(asked, "a write", index);
+        let invoked = self.history.begin_request();
+        let reply = self.write(&self.plans.write, &write_parameters(serial, client as i64)).await;
+        if let Ok(Done { index, .. }) = reply {
+            self.history.record_index(invoked, "a write", index);
         }
-        self.history.record_write(serial, outcome_of(&said));
+        self.history.record_write(serial, client_outcome(&reply));
     }
 
-    /// Makes one write on one of these nodes. Tries until one succeeds.
-    pub async fn write_at(&self, nodes: &[MemberId]) {
+    /// Retries a write on these nodes until it succeeds.
+    pub async fn write_to_any(&self, nodes: &[MemberId]) {
         loop {
             if let Some(node) = self.cluster.world.pick(nodes).copied()
-                && self.write_once_at(node).await
+                && self.try_write(node).await
             {
                 return;
             }
@@ -166,44 +166,44 @@ impl Workload {
         }
     }
 
-    /// Tries once to make a write on this node. Returns whether it was acknowledged.
-    pub async fn write_once_at(&self, node: MemberId) -> bool {
+    /// Attempts one write on this node. Returns whether it was acknowledged.
+    pub async fn try_write(&self, node: MemberId) -> bool {
         let serial = self.serial();
         let (statement, _) = statement(&self.plans.write, &write_parameters(serial, -1));
-        let asked = self.history.ask();
+        let invoked = self.history.begin_request();
         // The caller may drop this future before there is a response. Then the outcome stays unknown.
         self.history.record_write(serial, ClientOutcome::Unknown);
-        let visit = self.cluster.visit(node, 0.0, move |running| write_here(running, statement));
-        let record_index =
-            visit.await.map_err(from_no_response).and_then(|attempt| attempt.map_err(submit_error));
-        self.history.record_write(serial, outcome_of(&record_index));
-        let Ok(Done { index, .. }) = record_index else { return false };
-        self.history.record_index(asked, "a write", index);
+        let request = self.cluster.client_call(node, 0.0, move |running| run_write(running, statement));
+        let result =
+            request.await.map_err(from_no_response).and_then(|attempt| attempt.map_err(submit_error));
+        self.history.record_write(serial, client_outcome(&result));
+        let Ok(Done { index, .. }) = result else { return false };
+        self.history.record_index(invoked, "a write", index);
         true
     }
 
     /// Pipelines several writes. Each of them takes effect only if the one before it does.
     async fn write_pipelined(&self, client: u64) {
-        let serials: Vec<i64> = (0..self.cluster.world.between(2, 4)).map(|_| self.serial()).collect();
+        let serials: Vec<i64> = (0..self.cluster.world.random_range(2, 4)).map(|_| self.serial()).collect();
         let write = |serial: &i64| statement(&self.plans.write, &write_parameters(*serial, client as i64)).0;
         let statements: Vec<_> = serials.iter().map(write).collect();
         let Some(node) = self.node() else { return };
-        let sending = move |running: Running| async move {
+        let send = move |running: Running| async move {
             let mut outcomes = Vec::new();
-            for reply in running.writer.run_in_order(statements) {
+            for reply in running.writer.run_pipelined(statements) {
                 outcomes.push(match reply.await.unwrap_or(Reply::Rejected(Rejection::Unknown)) {
-                    Reply::Response(stored_results) if stored_results.outcome.is_ok() => ClientOutcome::Done,
+                    Reply::Response(response) if response.outcome.is_ok() => ClientOutcome::Committed,
                     Reply::Rejected(Rejection::Unknown) => ClientOutcome::Unknown,
-                    _ => ClientOutcome::Never,
+                    _ => ClientOutcome::Aborted,
                 });
             }
             outcomes
         };
         let loss = self.cluster.setup.client_loss;
-        let visit = self.cluster.visit(node, loss, sending);
-        let outcomes = match SimRuntime::timeout(self.cluster.setup.timeout, visit).await {
+        let request = self.cluster.client_call(node, loss, send);
+        let outcomes = match SimRuntime::timeout(self.cluster.setup.timeout, request).await {
             Ok(Ok(outcomes)) => outcomes,
-            Ok(Err(NoResponse::Refused)) => vec![ClientOutcome::Never; serials.len()],
+            Ok(Err(NoResponse::Refused)) => vec![ClientOutcome::Aborted; serials.len()],
             Ok(Err(NoResponse::Broken)) | Err(_) => vec![ClientOutcome::Unknown; serials.len()],
         };
         for (serial, outcome) in serials.into_iter().zip(outcomes) {
@@ -211,95 +211,100 @@ impl Workload {
         }
     }
 
-    async fn count_up(&self) {
-        let name = format!("c{}", self.cluster.world.between(1, COUNTERS));
-        let asked = self.history.ask();
-        let said = self.write(&self.plans.count_up, &[("name", Value::from(name.as_str()))]).await;
-        let record_index = match &said {
+    async fn increment(&self) {
+        let name = format!("c{}", self.cluster.world.random_range(1, COUNTERS));
+        let invoked = self.history.begin_request();
+        let reply = self.write(&self.plans.increment, &[("name", Value::from(name.as_str()))]).await;
+        let result = match &reply {
             Ok(Done { rows, index }) => {
-                self.history.record_index(asked, "an increment", *index);
-                integer(rows).ok_or(ClientOutcome::Unknown)
+                self.history.record_index(invoked, "an increment", *index);
+                first_integer(rows).ok_or(ClientOutcome::Unknown)
             }
-            _ => Err(outcome_of(&said)),
+            _ => Err(client_outcome(&reply)),
         };
-        self.history.record_increment(&name, record_index);
+        self.history.record_increment(&name, result);
     }
 
     /// Sends the same increment several times under one key to random nodes, until it was acknowledged twice.
     /// It must happen only once, and all responses must be the same.
-    async fn count_up_under_key(&self) {
+    async fn increment_with_key(&self) {
         let (name, key) =
-            (format!("c{}", self.cluster.world.between(1, COUNTERS)), format!("k{}", self.serial()));
+            (format!("c{}", self.cluster.world.random_range(1, COUNTERS)), format!("k{}", self.serial()));
         let write = Write {
-            plan: Arc::clone(&self.plans.count_up),
+            plan: Arc::clone(&self.plans.increment),
             parameters: vec![("name", Value::from(name.as_str()))],
             client_key: Some(Arc::from(key.as_str())),
         };
-        let (mut record_index, mut times) = (Err(ClientOutcome::Never), 0);
-        for _ in 0..self.cluster.world.between(2, 5) {
+        let (mut result, mut acks) = (Err(ClientOutcome::Aborted), 0);
+        for _ in 0..self.cluster.world.random_range(2, 5) {
             let (write, cluster) = (write.clone(), Arc::clone(&self.cluster));
-            match self.at_any(move |running| write_anywhere(cluster, running, write)).await {
+            match self.call_any_node(move |running| forward_write(cluster, running, write)).await {
                 Ok(Done { rows, index }) => {
-                    self.history.decided(&key, index, integer(&rows));
-                    record_index = integer(&rows).ok_or(ClientOutcome::Unknown);
-                    times += 1;
+                    self.history.record_keyed_result(&key, index, first_integer(&rows));
+                    result = first_integer(&rows).ok_or(ClientOutcome::Unknown);
+                    acks += 1;
                 }
-                said if outcome_of(&said) == ClientOutcome::Unknown && record_index.is_err() => {
-                    record_index = Err(ClientOutcome::Unknown)
+                reply if client_outcome(&reply) == ClientOutcome::Unknown && result.is_err() => {
+                    result = Err(ClientOutcome::Unknown)
                 }
                 _ => {}
             }
-            if times == 2 {
+            if acks == 2 {
                 break;
             }
         }
-        self.history.record_increment(&name, record_index);
+        self.history.record_increment(&name, result);
     }
 
     async fn put(&self) {
         let (key, value) = (self.register(), self.serial());
         let parameters = [("key", Value::from(key.as_str())), ("value", Value::Integer(value))];
-        let asked = self.history.ask();
-        let said = self.write(&self.plans.put, &parameters).await;
-        self.history.record_operation(&key, asked, RegisterCall::Write(value), outcome_of(&said));
+        let invoked = self.history.begin_request();
+        let reply = self.write(&self.plans.put, &parameters).await;
+        self.history.record_operation(&key, invoked, RegisterCall::Write(value), client_outcome(&reply));
     }
 
     /// Reads a register and then changes it by compare-and-set.
-    async fn exchange(&self) {
+    async fn compare_and_set(&self) {
         let key = self.register();
-        let asked = self.history.ask();
+        let invoked = self.history.begin_request();
         let Some((rows, _)) = self.read(&self.plans.get, &[("key", Value::from(key.as_str()))]).await else {
             return;
         };
-        self.history.record_operation(&key, asked, RegisterCall::Read(integer(&rows)), ClientOutcome::Done);
-        let Some(old) = integer(&rows) else { return };
+        self.history.record_operation(
+            &key,
+            invoked,
+            RegisterCall::Read(first_integer(&rows)),
+            ClientOutcome::Committed,
+        );
+        let Some(old) = first_integer(&rows) else { return };
         let new = self.serial();
         let parameters =
             [("key", Value::from(key.as_str())), ("old", Value::Integer(old)), ("new", Value::Integer(new))];
-        let asked = self.history.ask();
-        let said = self.write(&self.plans.compare_and_set, &parameters).await;
-        let done = match &said {
+        let invoked = self.history.begin_request();
+        let reply = self.write(&self.plans.compare_and_set, &parameters).await;
+        let done = match &reply {
             Ok(Done { rows, .. }) => Some(!rows.is_empty()),
             _ => None,
         };
         self.history.record_operation(
             &key,
-            asked,
-            RegisterCall::Exchange { old, new, done },
-            outcome_of(&said),
+            invoked,
+            RegisterCall::CompareAndSet { old, new, done },
+            client_outcome(&reply),
         );
     }
 
     async fn get(&self) {
         let key = self.register();
-        let asked = self.history.ask();
+        let invoked = self.history.begin_request();
         if let Some((rows, index)) = self.read(&self.plans.get, &[("key", Value::from(key.as_str()))]).await {
-            self.history.record_index(asked, "a read", index);
+            self.history.record_index(invoked, "a read", index);
             self.history.record_operation(
                 &key,
-                asked,
-                RegisterCall::Read(integer(&rows)),
-                ClientOutcome::Done,
+                invoked,
+                RegisterCall::Read(first_integer(&rows)),
+                ClientOutcome::Committed,
             );
         }
     }
@@ -307,9 +312,9 @@ impl Workload {
     /// Changes two accounts and creates a receipt, in one transaction of three statements.
     async fn pay(&self) {
         let world = &self.cluster.world;
-        let (serial, amount) = (self.serial(), world.between(1, 50) as i64);
-        let from = world.between(1, ACCOUNTS as u64) as i64;
-        let to = (from + world.between(1, ACCOUNTS as u64 - 1) as i64 - 1) % ACCOUNTS + 1;
+        let (serial, amount) = (self.serial(), world.random_range(1, 50) as i64);
+        let from = world.random_range(1, ACCOUNTS as u64) as i64;
+        let to = (from + world.random_range(1, ACCOUNTS as u64 - 1) as i64 - 1) % ACCOUNTS + 1;
         let move_money = |id: i64, amount: i64| {
             let parameters = [("id", Value::Integer(id)), ("amount", Value::Integer(amount))];
             statement(&self.plans.move_money, &parameters).0
@@ -318,18 +323,18 @@ impl Workload {
             [("from", Value::Integer(from)), ("to", Value::Integer(to)), ("serial", Value::Integer(serial))];
         let steps =
             vec![move_money(from, -amount), move_money(to, amount), statement(&self.plans.pay, &receipt).0];
-        let (asked, rolls_back) = (self.history.ask(), world.chance(0.1));
-        let said = if world.chance(self.cluster.setup.forwards) {
+        let (invoked, rollback) = (self.history.begin_request(), world.chance(0.1));
+        let reply = if world.chance(self.cluster.setup.forward_probability) {
             let cluster = Arc::clone(&self.cluster);
-            self.at_any(move |running| pay_anywhere(cluster, running, steps, rolls_back)).await
+            self.call_any_node(move |running| forward_transaction(cluster, running, steps, rollback)).await
         } else {
-            let paying = |running: Running| pay_here(running, steps.clone(), rolls_back, None);
-            self.at_leader(&CancelFlag::default(), paying).await
+            let transaction = |running: Running| run_transaction(running, steps.clone(), rollback, None);
+            self.call_leader(&CancelFlag::default(), transaction).await
         };
-        if let Ok(Done { index, .. }) = said {
-            self.history.record_index(asked, "a payment", index);
+        if let Ok(Done { index, .. }) = reply {
+            self.history.record_index(invoked, "a payment", index);
         }
-        self.history.paid(serial, outcome_of(&said));
+        self.history.record_payment(serial, client_outcome(&reply));
     }
 
     async fn write_bulk(&self) {
@@ -337,17 +342,17 @@ impl Workload {
         let count = bulk_rows(serial) as i64;
         let mut parameters = vec![("serial", Value::Integer(serial)), ("count", Value::Integer(count))];
         let may_be_large = self.cluster.setup.snapshot_chunk_bytes >= LARGE_CHUNK_BYTES_MIN;
-        let said = if may_be_large && world.chance(0.3) && self.reserve_large_write() {
+        let reply = if may_be_large && world.chance(0.3) && self.reserve_large_write() {
             let padding = "x".repeat(LARGE_BYTES / count as usize);
             parameters.push(("padding", Value::from(padding.as_str())));
             self.write(&self.plans.large, &parameters).await
         } else {
             self.write(&self.plans.bulk, &parameters).await
         };
-        self.history.record_bulk(serial, outcome_of(&said));
+        self.history.record_bulk(serial, client_outcome(&reply));
     }
 
-    /// Returns whether a large write may still be made, and counts it.
+    /// Consumes one large write from the budget. Returns false if none is left.
     fn reserve_large_write(&self) -> bool {
         let take = |left: u64| left.checked_sub(1);
         self.large_writes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
@@ -357,71 +362,70 @@ impl Workload {
     /// or indexes a duplicate.
     async fn change_schema(&self) {
         let (plans, world) = (&self.plans, &self.cluster.world);
-        let steps = match world.between(0, 15) {
+        let steps = match world.random_range(0, 15) {
             0 => vec![&plans.drop_constraint, &plans.reset_claims, &plans.create_constraint],
             1 => vec![&plans.drop_index, &plans.create_index],
             _ => vec![&plans.claim],
         };
         for plan in steps {
-            drop(self.write(plan, &[("key", Value::Integer(world.between(1, 300) as i64))]).await);
+            drop(self.write(plan, &[("key", Value::Integer(world.random_range(1, 300) as i64))]).await);
         }
     }
 
     /// Runs a statement that creates a node and then divides by zero.
-    async fn fail(&self) {
-        let said = self.write(&self.plans.fail_half_way, &[("serial", Value::Integer(self.serial()))]).await;
-        if said.is_ok() {
-            self.cluster.world.find("a statement that divides by zero was acknowledged");
+    async fn run_failing_statement(&self) {
+        let reply = self.write(&self.plans.fail_midway, &[("serial", Value::Integer(self.serial()))]).await;
+        if reply.is_ok() {
+            self.cluster.world.report_violation("a statement that divides by zero was acknowledged");
         }
     }
 
     async fn read_balances(&self) {
         if let Some((rows, _)) = self.read(&self.plans.balances, &[]).await {
-            let balances: Vec<i64> = rows.iter().filter_map(|row| of_integer(row.get(1))).collect();
-            self.history.balances(&balances, ACCOUNTS * BALANCE);
+            let balances: Vec<i64> = rows.iter().filter_map(|row| as_integer(row.get(1))).collect();
+            self.history.check_balances(&balances, ACCOUNTS * BALANCE);
         }
     }
 
     async fn read_serials(&self) {
         let acknowledged = self.history.acknowledged();
-        if let Some(seen) = self.serials_seen().await {
+        if let Some(seen) = self.query_serials().await {
             self.history.check_read(&acknowledged, &seen);
         }
     }
 
-    async fn serials_seen(&self) -> Option<Vec<i64>> {
+    async fn query_serials(&self) -> Option<Vec<i64>> {
         let (rows, _) = self.read(&self.plans.serials, &[]).await?;
-        Some(rows.iter().filter_map(|row| of_integer(row.first())).collect())
+        Some(rows.iter().filter_map(|row| as_integer(row.first())).collect())
     }
 
-    /// Makes an auto-commit write, on the leader or through any node.
+    /// Runs an auto-commit write, on the leader or through any node.
     async fn write(&self, plan: &Arc<Plan>, parameters: &[(&'static str, Value)]) -> ClientReply {
-        if self.cluster.world.chance(self.cluster.setup.forwards) {
+        if self.cluster.world.chance(self.cluster.setup.forward_probability) {
             let cluster = Arc::clone(&self.cluster);
             let write = Write { plan: Arc::clone(plan), parameters: parameters.to_vec(), client_key: None };
-            return self.at_any(move |running| write_anywhere(cluster, running, write)).await;
+            return self.call_any_node(move |running| forward_write(cluster, running, write)).await;
         }
         let (statement, cancel) = statement(plan, parameters);
-        self.at_leader(&cancel, |running| write_here(running, Arc::clone(&statement))).await
+        self.call_leader(&cancel, |running| run_write(running, Arc::clone(&statement))).await
     }
 
     /// Runs a request on a random node, which forwards it to the leader if necessary.
-    async fn at_any<F>(&self, work: impl FnOnce(Running) -> F + Send + 'static) -> ClientReply
+    async fn call_any_node<F>(&self, work: impl FnOnce(Running) -> F + Send + 'static) -> ClientReply
     where
         F: Future<Output = ClientReply> + Send + 'static,
     {
         let Some(node) = self.node() else { return Err(SubmitError::NotDone) };
-        let visit = self.cluster.visit(node, self.cluster.setup.client_loss, work);
-        match SimRuntime::timeout(self.cluster.setup.timeout, visit).await {
-            Ok(Ok(record_index)) => record_index,
-            Ok(Err(silence)) => Err(from_no_response(silence)),
+        let request = self.cluster.client_call(node, self.cluster.setup.client_loss, work);
+        match SimRuntime::timeout(self.cluster.setup.timeout, request).await {
+            Ok(Ok(result)) => result,
+            Ok(Err(error)) => Err(from_no_response(error)),
             Err(_) => Err(SubmitError::Unknown),
         }
     }
 
-    /// Asks random nodes until one of them leads and accepts the request, or until the client's timeout
-    /// ends.
-    async fn at_leader<F>(
+    /// Tries random nodes until the leader accepts the request or the client times out.
+    async fn call_leader<F>(
         &self,
         cancel: &CancelFlag,
         work: impl Fn(Running) -> F + Send + Sync,
@@ -429,17 +433,17 @@ impl Workload {
     where
         F: Future<Output = Attempt> + Send + 'static,
     {
-        let asking = async {
+        let attempts = async {
             loop {
                 let Some(node) = self.node() else { return Err(SubmitError::NotDone) };
                 let work = &work;
-                let (sender, running) = (self.cluster.setup.client_loss, self.cluster.running(node));
+                let (loss, running) = (self.cluster.setup.client_loss, self.cluster.running(node));
                 let Some(running) = running else {
                     sleep(self.cluster.world.delay(Duration::from_millis(20))).await;
                     continue;
                 };
-                let visit = work(running);
-                match self.cluster.visit(node, sender, move |_| visit).await {
+                let request = work(running);
+                match self.cluster.client_call(node, loss, move |_| request).await {
                     Ok(Err(AttemptError::NotDone)) | Err(NoResponse::Refused) => {}
                     Ok(attempt) => return attempt.map_err(submit_error),
                     Err(NoResponse::Broken) => return Err(SubmitError::Unknown),
@@ -447,8 +451,8 @@ impl Workload {
                 sleep(self.cluster.world.delay(Duration::from_millis(10))).await;
             }
         };
-        match SimRuntime::timeout(self.cluster.setup.timeout, asking).await {
-            Ok(said) => said,
+        match SimRuntime::timeout(self.cluster.setup.timeout, attempts).await {
+            Ok(reply) => reply,
             Err(_) => {
                 cancel.raise();
                 Err(SubmitError::Unknown)
@@ -460,46 +464,48 @@ impl Workload {
         self.cluster.world.pick(&self.cluster.ids()).copied()
     }
 
-    /// Makes a linearizable read on a random node. Returns None if there is no response.
+    /// Runs a linearizable read on a random node. Returns None if there is no response.
     async fn read(&self, plan: &Arc<Plan>, parameters: &[(&str, Value)]) -> Option<(Rows, LogIndex)> {
         let (statement, _) = statement(plan, parameters);
         let node = self.node()?;
-        let may_lease = self.cluster.world.chance(self.cluster.setup.leases);
-        let visit = self.cluster.visit(node, 0.0, move |running| read_here(running, statement, may_lease));
-        SimRuntime::timeout(self.cluster.setup.timeout.max(READ_TIMEOUT), visit).await.ok()?.ok()?
+        let may_lease = self.cluster.world.chance(self.cluster.setup.lease_probability);
+        let request = self
+            .cluster
+            .client_call(node, 0.0, move |running| linearizable_read(running, statement, may_lease));
+        SimRuntime::timeout(self.cluster.setup.timeout.max(READ_TIMEOUT), request).await.ok()?.ok()?
     }
 
     /// Returns the content of a node's graph.
     pub fn read_all(&self, running: &Running) -> FinalState {
         let rows = |plan: &Arc<Plan>| {
             let (statement, _) = statement(plan, &[]);
-            rows_of(&statement, running).unwrap_or_default()
+            read_rows(&statement, running).unwrap_or_default()
         };
         let integers =
-            |plan| rows(plan).iter().filter_map(|row| of_integer(row.first())).collect::<Vec<i64>>();
+            |plan| rows(plan).iter().filter_map(|row| as_integer(row.first())).collect::<Vec<i64>>();
         let pairs = |plan| {
             rows(plan)
                 .into_iter()
-                .filter_map(|row| Some((text(row.first()?)?, row.get(1).cloned())))
+                .filter_map(|row| Some((as_string(row.first()?)?, row.get(1).cloned())))
                 .collect::<Vec<_>>()
         };
         FinalState {
             serials: integers(&self.plans.serials),
-            paid: integers(&self.plans.paid),
+            payments: integers(&self.plans.payments),
             bulk: rows(&self.plans.bulks)
                 .iter()
-                .filter_map(|row| Some((of_integer(row.first())?, of_integer(row.get(1))? as u64)))
+                .filter_map(|row| Some((as_integer(row.first())?, as_integer(row.get(1))? as u64)))
                 .collect(),
-            junk: integers(&self.plans.junk).first().map_or(0, |count| *count as u64),
+            aborted_rows: integers(&self.plans.aborted_rows).first().map_or(0, |count| *count as u64),
             counters: pairs(&self.plans.counters)
                 .into_iter()
-                .filter_map(|(name, value)| Some((name, of_integer(value.as_ref())?)))
+                .filter_map(|(name, value)| Some((name, as_integer(value.as_ref())?)))
                 .collect(),
             registers: pairs(&self.plans.registers)
                 .into_iter()
-                .map(|(key, value)| (key, of_integer(value.as_ref())))
+                .map(|(key, value)| (key, as_integer(value.as_ref())))
                 .collect(),
-            balances: rows(&self.plans.balances).iter().filter_map(|row| of_integer(row.get(1))).collect(),
+            balances: rows(&self.plans.balances).iter().filter_map(|row| as_integer(row.get(1))).collect(),
         }
     }
 }
@@ -509,12 +515,12 @@ fn write_parameters(serial: i64, client: i64) -> [(&'static str, Value); 2] {
     [("serial", Value::Integer(serial)), ("client", Value::Integer(client))]
 }
 
-fn outcome_of(record_index: &ClientReply) -> ClientOutcome {
-    match record_index {
-        Ok(_) => ClientOutcome::Done,
+fn client_outcome(result: &ClientReply) -> ClientOutcome {
+    match result {
+        Ok(_) => ClientOutcome::Committed,
         Err(SubmitError::Unknown) => ClientOutcome::Unknown,
         Err(SubmitError::Failed(outcome)) => *outcome,
-        Err(SubmitError::NotDone) => ClientOutcome::Never,
+        Err(SubmitError::NotDone) => ClientOutcome::Aborted,
     }
 }
 
@@ -527,25 +533,25 @@ fn submit_error(attempt_error: AttemptError<ClientOutcome>) -> SubmitError<Clien
     }
 }
 
-fn from_no_response(silence: NoResponse) -> SubmitError<ClientOutcome> {
-    match silence {
+fn from_no_response(error: NoResponse) -> SubmitError<ClientOutcome> {
+    match error {
         NoResponse::Refused => SubmitError::NotDone,
         NoResponse::Broken => SubmitError::Unknown,
     }
 }
 
-fn of_integer(value: Option<&Value>) -> Option<i64> {
+fn as_integer(value: Option<&Value>) -> Option<i64> {
     match value {
         Some(Value::Integer(number)) => Some(*number),
         _ => None,
     }
 }
 
-fn integer(rows: &Rows) -> Option<i64> {
-    of_integer(rows.first().and_then(|row| row.first()))
+fn first_integer(rows: &Rows) -> Option<i64> {
+    as_integer(rows.first().and_then(|row| row.first()))
 }
 
-fn text(value: &Value) -> Option<String> {
+fn as_string(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.to_string()),
         _ => None,

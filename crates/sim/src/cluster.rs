@@ -25,9 +25,9 @@ use samyama_replica::submit::key_allocator::KeyAllocator;
 use samyama_replica::writer::{ReadyReceiver, WriterHandle};
 use tokio::sync::oneshot;
 
-use crate::background::{self, Links, write_on};
+use crate::background::{self, Checksums, write_periodically};
 use crate::invariants::{DurableLog, Event};
-use crate::machine::Observed;
+use crate::machine::ObservedMachine;
 use crate::network::{Network, SimTransport};
 use crate::oracle::Oracle;
 use crate::platform::disk::Drive;
@@ -38,29 +38,29 @@ use crate::replicas::{self, Moves};
 use crate::setup::{Defect, Setup};
 use crate::world::World;
 
-/// A node that is up, with all its parts.
+/// A running node and its components.
 #[derive(Clone)]
 pub struct Running {
     pub process: Arc<SimProcess>,
     pub member: Member<Simulated>,
-    /// The members of the other groups, if the checked database does not belong to the first one.
+    /// The members of the background groups, if any.
     pub background: Vec<Member<Simulated>>,
-    /// The replicas of the databases that move, and their host. None in other runs.
+    /// The replica manager and its host. None unless the run moves databases.
     pub replicas: Option<Replicas<Simulated>>,
     pub host: Option<Arc<replicas::host::Host>>,
     pub replica: Arc<ReplicaState>,
     pub writer: WriterHandle,
-    pub gate: Arc<ReadIndexBatcher>,
+    pub read_indexes: Arc<ReadIndexBatcher>,
     /// Generates the keys of the writes that the node forwards.
-    pub ring: Arc<KeyAllocator>,
+    pub key_allocator: Arc<KeyAllocator>,
 }
 
 /// How a process terminates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum CrashKind {
     /// The process was killed. Unsynced writes survive in the page cache.
     Killed,
-    /// The machine has lost its power.
+    /// The machine lost power.
     PowerLost,
 }
 
@@ -71,10 +71,10 @@ struct SimNode {
     starts: u32,
     /// The current process. The node may still be starting.
     process: Option<Arc<SimProcess>>,
-    /// The parts of the node, once it is up.
+    /// The node's components, once it is running.
     running: Option<Running>,
-    /// How the last process has ended. The disk is changed accordingly before the next one.
-    end: End,
+    /// How the last process terminated, which determines the disk state at the next start.
+    crash_kind: CrashKind,
     /// Whether the node was removed from the cluster, and is never started again.
     is_retired: bool,
 }
@@ -86,7 +86,7 @@ pub struct Cluster {
     pub network: Arc<Network>,
     pub oracle: Arc<Oracle>,
     pub moves: Arc<Moves>,
-    links: Links,
+    checksums: Checksums,
     /// The id of the cluster, which spare nodes need. It is known when an initial member has started.
     id: OnceLock<ClusterId>,
     nodes: Mutex<BTreeMap<MemberId, SimNode>>,
@@ -96,17 +96,17 @@ pub struct Cluster {
 /// Why a request has no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoResponse {
-    /// The node could not be reached. Nothing was done.
+    /// The node was unreachable, so the request had no effect.
     Refused,
-    /// The connection was lost, before or after the request was done.
+    /// The connection was lost, before or after the request executed.
     Broken,
 }
 
-/// The directory with the snapshots of a group other than the first.
+/// The snapshot directory of a non-system group.
 const OTHER_SNAPSHOTS: &str = "other-snapshots";
 
 /// The timeout of a forwarded request.
-const FORWARD_SILENCE_MAX: Duration = Duration::from_secs(5);
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Cluster {
     pub fn new(world: Arc<World>, setup: Setup) -> Arc<Cluster> {
@@ -116,7 +116,13 @@ impl Cluster {
             |id: MemberId| NodeAddress { peer: format!("n{id}"), bolt: String::new(), http: String::new() };
         let addresses = (1..=setup.nodes).map(|id| (id, address(id))).collect();
         let node = |id: MemberId| {
-            let drive = Drive::new(id, Arc::clone(&world), setup.disk_latency, setup.lie(), setup.name_order);
+            let drive = Drive::new(
+                id,
+                Arc::clone(&world),
+                setup.disk_latency,
+                setup.disk_defect(),
+                setup.metadata_order,
+            );
             (
                 id,
                 SimNode {
@@ -124,18 +130,19 @@ impl Cluster {
                     starts: 0,
                     process: None,
                     running: None,
-                    end: End::Killed,
+                    crash_kind: CrashKind::Killed,
                     is_retired: false,
                 },
             )
         };
         let nodes = Mutex::new((1..=setup.nodes).map(node).collect());
-        let (moves, links, id) = Default::default();
-        let cluster = Arc::new(Cluster { world, setup, network, oracle, moves, links, id, nodes, addresses });
-        let ending = Arc::clone(&cluster);
+        let (moves, checksums, id) = Default::default();
+        let cluster =
+            Arc::new(Cluster { world, setup, network, oracle, moves, checksums, id, nodes, addresses });
+        let handle = Arc::clone(&cluster);
         cluster.world.on_teardown(move || {
-            ending.ids().into_iter().for_each(|id| ending.crash(id, End::Killed));
-            ending.network.disconnect_all();
+            handle.ids().into_iter().for_each(|id| handle.crash(id, CrashKind::Killed));
+            handle.network.disconnect_all();
         });
         cluster
     }
@@ -190,7 +197,7 @@ impl Cluster {
     /// Returns a node, if it is up.
     pub fn running(&self, id: MemberId) -> Option<Running> {
         let nodes = self.nodes.lock();
-        nodes.get(&id)?.running.clone().filter(|running| !running.process.is_over())
+        nodes.get(&id)?.running.clone().filter(|running| !running.process.is_terminating())
     }
 
     pub fn all_running(&self) -> Vec<(MemberId, Running)> {
@@ -199,7 +206,7 @@ impl Cluster {
 
     /// Returns the current process of a node, even if the node is still starting.
     pub fn process(&self, id: MemberId) -> Option<Arc<SimProcess>> {
-        self.nodes.lock().get(&id)?.process.clone().filter(|process| !process.is_over())
+        self.nodes.lock().get(&id)?.process.clone().filter(|process| !process.is_terminating())
     }
 
     /// Returns the nodes that are not running and not starting.
@@ -219,15 +226,15 @@ impl Cluster {
             let mut nodes = self.nodes.lock();
             let Some(node) = nodes.get_mut(&id) else { return };
             let may_start = !node.is_retired && (self.id.get().is_some() || !self.is_spare(id));
-            if !may_start || node.process.as_ref().is_some_and(|process| !process.is_over()) {
+            if !may_start || node.process.as_ref().is_some_and(|process| !process.is_terminating()) {
                 return;
             }
             node.running = None;
-            match node.end {
-                End::Killed => node.drive.thaw(),
-                End::PowerLost => node.drive.lose_power(),
+            match node.crash_kind {
+                CrashKind::Killed => node.drive.unfreeze(),
+                CrashKind::PowerLost => node.drive.lose_power(),
             }
-            node.end = End::Killed;
+            node.crash_kind = CrashKind::Killed;
             node.starts += 1;
             let (world, drive) = (Arc::clone(&self.world), Arc::clone(&node.drive));
             let clock_rate = self.setup.clock_rate(id);
@@ -236,54 +243,58 @@ impl Cluster {
             node.process = Some(Arc::clone(&process));
             process
         };
-        self.world.note(|| format!("node {id}: process {} starts", process.number));
-        self.world.count("lives");
-        let (cluster, own) = (Arc::clone(self), Arc::clone(&process));
-        process.adopt(Box::pin(async move {
-            match cluster.bring_up(&own).await {
+        self.world.trace(|| format!("node {id}: process {} starts", process.number));
+        self.world.count("process starts");
+        let (cluster, owner) = (Arc::clone(self), Arc::clone(&process));
+        process.spawn(Box::pin(async move {
+            match cluster.boot(&owner).await {
                 Ok(running) => cluster.supervise(running).await,
                 Err(error) => {
-                    cluster.record_failed_start(&own, &error);
-                    own.doom();
+                    cluster.record_failed_start(&owner, &error);
+                    owner.schedule_crash();
                 }
             }
         }));
     }
 
     /// Starts all components of a node from its disk.
-    async fn bring_up(self: &Arc<Self>, process: &Arc<SimProcess>) -> io::Result<Running> {
+    async fn boot(self: &Arc<Self>, process: &Arc<SimProcess>) -> io::Result<Running> {
         let (id, config) = (process.node, self.config(process.node));
         process.drive.wait().await;
-        let host = Arc::new(SimHost { process: Arc::clone(process), overruns: self.setup.overruns });
-        let replica = ReplicaState::on(Arc::clone(&host) as Arc<dyn samyama_replica::host::Host>);
+        let host = Arc::new(SimHost {
+            process: Arc::clone(process),
+            overrun_probability: self.setup.overrun_probability,
+        });
+        let replica = ReplicaState::with_host(Arc::clone(&host) as Arc<dyn samyama_replica::host::Host>);
         // A snapshot with its history must not take too many chunks.
         replica.history.lock().set_bytes_max((64 * self.setup.snapshot_chunk_bytes).min(16 << 20));
-        replica.follow_capture_mode(|| CaptureMode::Full);
-        let machine = Machine::new(Arc::clone(&replica), self.setup.verifies);
-        let loses = match self.setup.defect {
+        replica.set_capture_mode_source(|| CaptureMode::Full);
+        let machine = Machine::new(Arc::clone(&replica), self.setup.verify);
+        let loss_one_in = match self.setup.defect {
             Some(Defect::LostEntry(one_in)) => Some(one_in),
             _ => None,
         };
         let oracle = Arc::clone(&self.oracle);
-        let observed = Observed::new(machine, Arc::clone(&replica), Arc::clone(process), oracle, loses);
-        let wire =
+        let observed =
+            ObservedMachine::new(machine, Arc::clone(&replica), Arc::clone(process), oracle, loss_one_in);
+        let transport =
             Arc::new(SimTransport { network: Arc::clone(&self.network), process: Arc::clone(process) });
-        let incarnation = self.world.bits() | 1;
-        let environment = MemberEnvironment::own::<Simulated>(
+        let incarnation = self.world.random_u64() | 1;
+        let environment = MemberEnvironment::open::<Simulated>(
             disks(&process.drive, Some(process)),
-            wire,
+            transport,
             &config,
             incarnation,
         )?
-        .with_snapshot_chunks(self.setup.snapshot_chunk_bytes);
+        .with_snapshot_chunk_bytes(self.setup.snapshot_chunk_bytes);
         let groups = Groups::default();
         let (environment, background) = if self.setup.group == GroupId::SYSTEM {
             (environment, Vec::new())
         } else {
             let other =
-                environment.of_group(Some(process.drive.directory(OTHER_SNAPSHOTS, Some(process))), true);
-            let further = self.setup.further_groups;
-            (other, background::open(process, &self.links, &config, environment, further).await?)
+                environment.for_group(Some(process.drive.directory(OTHER_SNAPSHOTS, Some(process))), true);
+            let extra = self.setup.extra_groups;
+            (other, background::open(process, &self.checksums, &config, environment, extra).await?)
         };
         background.iter().for_each(|other| groups.add(other));
         let member =
@@ -291,12 +302,12 @@ impl Cluster {
                 .await?;
         let cluster_id = parse_cluster_id(&member.status().cluster_id).map_err(io::Error::other)?;
         self.id.get_or_init(|| cluster_id);
-        self.oracle.observe(&Event::Began { node: id, log: member.log() });
+        self.oracle.observe(&Event::Started { node: id, log: member.log() });
         groups.add(&member);
-        self.network.enter(process, groups.peer_handler());
+        self.network.register(process, groups.peer_handler());
         for other in &background {
             other.form_cluster().await?;
-            process.adopt(Box::pin(write_on(other.clone(), Arc::clone(process))));
+            process.spawn(Box::pin(write_periodically(other.clone(), Arc::clone(process))));
         }
         member.form_cluster().await?;
         if self.setup.has_moves && self.world.chance(0.5) {
@@ -314,8 +325,8 @@ impl Cluster {
             defect: self.setup.defect,
         });
         let writer = WriterHandle::start(log, Arc::clone(&replica), self.setup.bounds);
-        let gate = Arc::new(ReadIndexBatcher::start(host, self.read_index(&member, &replica)));
-        let ring = KeyAllocator::new(id, Arc::clone(&replica));
+        let read_indexes = Arc::new(ReadIndexBatcher::start(host, self.read_index(&member, &replica)));
+        let key_allocator = KeyAllocator::new(id, Arc::clone(&replica));
         let running = Running {
             process: Arc::clone(process),
             member,
@@ -324,10 +335,10 @@ impl Cluster {
             host: replica_host,
             replica,
             writer,
-            gate,
-            ring,
+            read_indexes,
+            key_allocator,
         };
-        self.world.note(|| format!("node {id}: up"));
+        self.world.trace(|| format!("node {id}: up"));
         if let Some(node) = self.nodes.lock().get_mut(&id) {
             node.running = Some(running.clone());
         }
@@ -358,44 +369,44 @@ impl Cluster {
         process.fail(&fatal.await.0);
     }
 
-    /// Records that a node has not started. This is a finding, unless its disk has failed.
+    /// Records a failed start, which is a violation unless the disk failed.
     fn record_failed_start(&self, process: &Arc<SimProcess>, error: &io::Error) {
-        self.world.note(|| format!("node {}: does not start: {error}", process.node));
-        if process.is_over() {
+        self.world.trace(|| format!("node {}: failed to start: {error}", process.node));
+        if process.is_terminating() {
             return;
         }
         if process.drive.has_failed() {
-            self.world.count("starts that a failing disk prevented");
+            self.world.count("failed starts due to disk errors");
         } else {
-            self.world.find(format!("node {} does not start: {error}", process.node));
+            self.world.report_violation(format!("node {} failed to start: {error}", process.node));
         }
     }
 
     /// Crashes a node.
-    pub fn crash(&self, id: MemberId, end: End) {
+    pub fn crash(&self, id: MemberId, crash_kind: CrashKind) {
         let process = {
             let mut nodes = self.nodes.lock();
             let Some(node) = nodes.get_mut(&id) else { return };
             let process = node.process.clone().filter(|process| !process.is_dead());
-            if process.is_some() || end == End::PowerLost {
-                node.end = end;
+            if process.is_some() || crash_kind == CrashKind::PowerLost {
+                node.crash_kind = crash_kind;
             }
             node.running = None;
             process
         };
         if let Some(process) = process {
-            self.world.note(|| format!("node {id}: {end:?}"));
-            process.end();
+            self.world.trace(|| format!("node {id}: {crash_kind:?}"));
+            process.terminate();
         }
     }
 
     /// Shuts a node down permanently.
     pub fn retire(&self, id: MemberId) {
-        self.crash(id, End::Killed);
+        self.crash(id, CrashKind::Killed);
         self.nodes.lock().entry(id).and_modify(|node| node.is_retired = true);
     }
 
-    /// Returns the groups from 1 to `last` of which the disk of a node durably holds entries, a vote or a snapshot.
+    /// Returns the groups from 1 to `last` for which a node has durable entries, a vote or a snapshot.
     pub fn groups_on_disk(&self, id: MemberId, last: u32) -> io::Result<Vec<GroupId>> {
         let drive = self.drive(id).ok_or(io::ErrorKind::NotFound)?.durable_copy();
         let in_log = recover(&disks(&drive, None), &self.config(id))?.groups();
@@ -406,15 +417,15 @@ impl Cluster {
     }
 
     /// Crashes a node during its nth disk operation from now.
-    pub fn crash_at(&self, id: MemberId, nth: u64, end: End) {
+    pub fn crash_at(&self, id: MemberId, nth: u64, crash_kind: CrashKind) {
         if let Some(node) = self.nodes.lock().get_mut(&id) {
-            node.end = end;
+            node.crash_kind = crash_kind;
             node.drive.crash_at(nth);
         }
     }
 
     /// Runs a client request on a node. The response is lost with the probability `loss`.
-    pub async fn visit<R: Send + 'static, F: Future<Output = R> + Send + 'static>(
+    pub async fn client_call<R: Send + 'static, F: Future<Output = R> + Send + 'static>(
         &self,
         id: MemberId,
         loss: f64,
@@ -425,29 +436,29 @@ impl Cluster {
         let Some(running) = self.running(id) else { return Err(NoResponse::Refused) };
         let (mut sender, receiver) = oneshot::channel();
         let process = Arc::clone(&running.process);
-        process.adopt(Box::pin(async move {
-            // If the client goes away, its session ends.
-            let done = {
-                let gone = std::pin::pin!(sender.closed());
-                match select(std::pin::pin!(work(running)), gone).await {
-                    Either::Left((done, _)) => done,
+        process.spawn(Box::pin(async move {
+            // The session ends if the client disconnects.
+            let result = {
+                let disconnected = std::pin::pin!(sender.closed());
+                match select(std::pin::pin!(work(running)), disconnected).await {
+                    Either::Left((result, _)) => result,
                     Either::Right(_) => return,
                 }
             };
-            drop(sender.send(done));
+            drop(sender.send(result));
         }));
-        let done = receiver.await.map_err(|_| NoResponse::Broken)?;
-        if process.is_over() || self.world.chance(loss) {
+        let result = receiver.await.map_err(|_| NoResponse::Broken)?;
+        if process.is_terminating() || self.world.chance(loss) {
             self.world.count("responses to clients lost");
             return Err(NoResponse::Broken);
         }
         sleep(self.world.delay(delay)).await;
-        Ok(done)
+        Ok(result)
     }
 
     /// Sends a request between nodes over a connection that may break. Even then the request may execute,
     /// either now or later from a socket buffer.
-    pub async fn ask<R: Send + 'static, F: Future<Output = R> + Send + 'static>(
+    pub async fn peer_call<R: Send + 'static, F: Future<Output = R> + Send + 'static>(
         &self,
         from: MemberId,
         to: MemberId,
@@ -455,40 +466,41 @@ impl Cluster {
     ) -> Result<R, NoResponse> {
         let delay = self.setup.link_quality.delay;
         sleep(self.world.delay(delay)).await;
-        let there = self.running(to).filter(|_| !self.network.is_cut(from, to));
-        let Some(there) = there else { return Err(NoResponse::Refused) };
-        let process = Arc::clone(&there.process);
-        let (breaks, is_late) = (self.world.chance(self.setup.client_loss), self.world.chance(0.3));
-        let buffered_for = self.world.delay(Duration::from_millis(if breaks && is_late { 400 } else { 0 }));
-        let goes_on = self.world.chance(0.5);
+        let remote = self.running(to).filter(|_| !self.network.is_blocked(from, to));
+        let Some(remote) = remote else { return Err(NoResponse::Refused) };
+        let process = Arc::clone(&remote.process);
+        let (disconnects, is_late) = (self.world.chance(self.setup.client_loss), self.world.chance(0.3));
+        let buffered_for =
+            self.world.delay(Duration::from_millis(if disconnects && is_late { 400 } else { 0 }));
+        let keeps_running = self.world.chance(0.5);
         let (mut sender, receiver) = oneshot::channel();
-        process.adopt(Box::pin(async move {
+        process.spawn(Box::pin(async move {
             sleep(buffered_for).await;
-            let gone = async {
+            let disconnected = async {
                 sender.closed().await;
-                if goes_on {
+                if keeps_running {
                     std::future::pending::<()>().await;
                 }
             };
-            let done = match select(std::pin::pin!(work(there)), std::pin::pin!(gone)).await {
-                Either::Left((done, _)) => done,
+            let result = match select(std::pin::pin!(work(remote)), std::pin::pin!(disconnected)).await {
+                Either::Left((result, _)) => result,
                 Either::Right(_) => return,
             };
-            drop(sender.send(done));
+            drop(sender.send(result));
         }));
-        if breaks && is_late {
+        if disconnects && is_late {
             sleep(self.world.delay(delay)).await;
             self.world.count("forwarded requests delayed in a buffer");
             return Err(NoResponse::Broken);
         }
-        let done = SimRuntime::timeout(FORWARD_SILENCE_MAX, receiver).await;
-        let Ok(Ok(done)) = done else { return Err(NoResponse::Broken) };
-        if breaks || process.is_over() || self.network.is_cut(to, from) {
+        let result = SimRuntime::timeout(FORWARD_TIMEOUT, receiver).await;
+        let Ok(Ok(result)) = result else { return Err(NoResponse::Broken) };
+        if disconnects || process.is_terminating() || self.network.is_blocked(to, from) {
             self.world.count("responses to members lost");
             return Err(NoResponse::Broken);
         }
         sleep(self.world.delay(delay)).await;
-        Ok(done)
+        Ok(result)
     }
 
     /// Reports the state of all running nodes to the oracle.
@@ -511,7 +523,9 @@ impl Cluster {
             match durable_log(&drive.durable_copy(), &self.config(id), self.setup.group) {
                 Ok(log) => logs.push((id, log)),
                 Err(error) => {
-                    self.world.find(format!("node {id} would not start after a loss of power: {error}"));
+                    self.world.report_violation(format!(
+                        "node {id} would not start after a power failure: {error}"
+                    ));
                 }
             }
         }
@@ -529,7 +543,7 @@ fn disks(drive: &Arc<Drive>, process: Option<&Arc<SimProcess>>) -> Disks {
 
 /// Reads a log with the real recovery code.
 fn recover(disks: &Disks, config: &NodeConfig) -> io::Result<NodeLog> {
-    let owner = MemberEnvironment::owner_on(disks, config)?;
+    let owner = MemberEnvironment::log_owner(disks, config)?;
     let options =
         LogOptions { segment_bytes: config.segment_bytes, sync: true, memory_bytes_max: usize::MAX };
     let opened = NodeLog::open(Arc::clone(&disks.log), owner, options);
@@ -549,7 +563,7 @@ fn durable_log(drive: &Arc<Drive>, config: &NodeConfig, group: GroupId) -> io::R
     let newest = snapshots.iter().filter(|name| !name.contains('.')).max();
     Ok(DurableLog {
         vote: log.vote(),
-        purged: log.ends().0,
+        purged: log.bounds().0,
         entries: log.read(0..u64::MAX, usize::MAX)?.into_iter().map(|entry| entry.id).collect(),
         // The name of a snapshot contains its index: `snap-<index, 16 hex>-<term>`.
         snapshot: newest.and_then(|name| u64::from_str_radix(name.get(5..21)?, 16).ok()),
@@ -572,7 +586,7 @@ impl samyama_replica::writer::ProposalLog for SimLog {
             self.world.count("parts of large entries proposed");
         }
         let outcome = self.member.propose(payload);
-        let Some(Defect::LateIsRejected(limit)) = self.defect else { return Box::pin(outcome) };
+        let Some(Defect::TimeoutAsRejection(limit)) = self.defect else { return Box::pin(outcome) };
         Box::pin(
             async move { SimRuntime::timeout(limit, outcome).await.unwrap_or(Err(ProposeError::NoQuorum)) },
         )
@@ -583,17 +597,17 @@ impl samyama_replica::writer::ProposalLog for SimLog {
     }
 
     fn may_lead(&self) -> bool {
-        let own = self.member.status().id;
-        self.member.current_leader().is_none_or(|leader| leader == own)
+        let owner = self.member.status().id;
+        self.member.current_leader().is_none_or(|leader| leader == owner)
     }
 
-    fn shortage(&self) -> Option<Arc<str>> {
-        self.member.log().shortage()
+    fn disk_full_reason(&self) -> Option<Arc<str>> {
+        self.member.log().disk_full_reason()
     }
 }
 
 /// Waits until `condition` returns true. Returns false if that does not happen within `limit`.
-pub async fn until(limit: Duration, mut condition: impl FnMut() -> bool + Send) -> bool {
+pub async fn wait_until(limit: Duration, mut condition: impl FnMut() -> bool + Send) -> bool {
     let waiting = async {
         while !condition() {
             sleep(Duration::from_millis(10)).await;
@@ -603,6 +617,6 @@ pub async fn until(limit: Duration, mut condition: impl FnMut() -> bool + Send) 
 }
 
 /// Returns the leadership of a node, or None if it is not ready to accept writes as the leader.
-pub fn leadership_of(running: &Running) -> Option<Leadership> {
+pub fn ready_leadership(running: &Running) -> Option<Leadership> {
     running.member.writer_ready().borrow().map(|(leadership, _)| leadership)
 }

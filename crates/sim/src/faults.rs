@@ -9,19 +9,18 @@ use openraft_rt_sim::SimRuntime;
 use samyama_raft::MemberId;
 use samyama_raft::replicas::Replicas;
 
-use crate::cluster::{Cluster, End, Running, leadership_of};
+use crate::cluster::{Cluster, CrashKind, Running, ready_leadership};
 use crate::platform::disk::Call;
 use crate::platform::runtime::sleep;
 use crate::setup::{Fault, LinkQuality};
 
 /// Injects faults until the task is dropped.
 pub async fn inject_faults(cluster: Arc<Cluster>) {
-    // The first fault comes before half of the time is over, because a run in which nothing breaks proves
-    // nothing.
-    let mut within = cluster.setup.safety / 2;
+    // The first fault occurs in the first half of the phase, because a run without faults tests nothing.
+    let mut delay_max = cluster.setup.fault_duration / 2;
     loop {
-        sleep(cluster.world.delay(cluster.setup.between_faults).min(within)).await;
-        within = Duration::MAX;
+        sleep(cluster.world.delay(cluster.setup.fault_interval).min(delay_max)).await;
+        delay_max = Duration::MAX;
         let Some(fault) = cluster.world.pick(&cluster.setup.faults).copied() else { return };
         inject(&cluster, fault).await;
     }
@@ -34,78 +33,78 @@ pub async fn inject(cluster: &Arc<Cluster>, fault: Fault) {
     // In half of the cases the fault hits the leader.
     let leader = cluster.leader().filter(|_| world.chance(0.5));
     let Some(victim) = leader.or_else(|| world.pick(&ids).copied()) else { return };
-    world.note(|| format!("{} at node {victim}", fault.name()));
+    world.trace(|| format!("{} at node {victim}", fault.name()));
     world.count(fault.name());
     match fault {
-        Fault::Kill => end(cluster, &[victim], End::Killed),
-        Fault::PowerLoss => end(cluster, &[victim], End::PowerLost),
-        Fault::PowerLossEverywhere => end(cluster, &ids, End::PowerLost),
+        Fault::Kill => crash_and_restart(cluster, &[victim], CrashKind::Killed),
+        Fault::PowerLoss => crash_and_restart(cluster, &[victim], CrashKind::PowerLost),
+        Fault::ClusterPowerLoss => crash_and_restart(cluster, &ids, CrashKind::PowerLost),
         Fault::Stop => stop(cluster, victim).await,
         Fault::Pause => {
             if let Some(process) = cluster.process(victim) {
                 process.pause();
-                later(cluster, Duration::from_millis(500), move |_| process.resume());
+                heal_later(cluster, Duration::from_millis(500), move |_| process.resume());
             }
         }
-        Fault::BadLinks => worsen_links(cluster),
+        Fault::DegradedLinks => degrade_links(cluster),
         Fault::Transfer => transfer(cluster, victim),
         Fault::Snapshot => {
-            let asked = |running: Running| async move {
+            let trigger = |running: Running| async move {
                 drop(running.member.trigger_snapshot().await);
             };
-            spawn_on_node(cluster, victim, asked);
+            spawn_on_node(cluster, victim, trigger);
         }
-        Fault::PresumedDead => fake_leader_exit(cluster),
-        Fault::Isolate | Fault::Halves | Fault::OneWay | Fault::DeafOrMute | Fault::Bridge => {
-            cut(cluster, cuts_of(cluster, fault, victim));
+        Fault::FalseLeaderExit => fake_leader_exit(cluster),
+        Fault::Isolate | Fault::Partition | Fault::OneWay | Fault::OneWayIsolation | Fault::Bridge => {
+            block_links(cluster, links_to_block(cluster, fault, victim));
         }
-        Fault::CrashInsideCall | Fault::SlowDisk | Fault::DiskError | Fault::DiskFull => {
-            break_disk(cluster, fault, victim);
+        Fault::CrashDuringIo | Fault::SlowDisk | Fault::DiskError | Fault::DiskFull => {
+            inject_disk_fault(cluster, fault, victim);
         }
     }
 }
 
-/// Returns the directions of links that a fault cuts.
-fn cuts_of(cluster: &Arc<Cluster>, fault: Fault, victim: MemberId) -> Vec<(MemberId, MemberId)> {
+/// Returns the directed links that a fault blocks.
+fn links_to_block(cluster: &Arc<Cluster>, fault: Fault, victim: MemberId) -> Vec<(MemberId, MemberId)> {
     let (world, ids) = (&cluster.world, cluster.ids());
     let others = others(&ids, victim);
     match fault {
-        Fault::Isolate => pairs(&[victim], &others),
+        Fault::Isolate => links_between(&[victim], &others),
         Fault::OneWay => world.pick(&others).map(|to| (victim, *to)).into_iter().collect(),
-        Fault::DeafOrMute => {
-            let is_deaf = world.chance(0.5);
-            others.into_iter().map(|id| if is_deaf { (id, victim) } else { (victim, id) }).collect()
+        Fault::OneWayIsolation => {
+            let is_inbound = world.chance(0.5);
+            others.into_iter().map(|id| if is_inbound { (id, victim) } else { (victim, id) }).collect()
         }
-        // For `Bridge`, the victim is the node between the groups. For `Halves`, it belongs to one of them.
+        // For `Bridge`, the victim is the node between the groups. For `Partition`, it belongs to one of them.
         _ => {
             let split = if fault == Fault::Bridge { others } else { ids };
             let (left, other): (Vec<_>, Vec<_>) = split.into_iter().partition(|_| world.chance(0.5));
-            pairs(&left, &other)
+            links_between(&left, &other)
         }
     }
 }
 
-fn break_disk(cluster: &Arc<Cluster>, fault: Fault, victim: MemberId) {
+fn inject_disk_fault(cluster: &Arc<Cluster>, fault: Fault, victim: MemberId) {
     let world = &cluster.world;
     let Some(drive) = cluster.drive(victim) else { return };
     match fault {
         Fault::SlowDisk => return drive.hang(world.delay(Duration::from_millis(700))),
-        Fault::CrashInsideCall => {
-            let how = if world.chance(0.7) { End::PowerLost } else { End::Killed };
-            cluster.crash_at(victim, world.between(1, 40), how);
+        Fault::CrashDuringIo => {
+            let kind = if world.chance(0.7) { CrashKind::PowerLost } else { CrashKind::Killed };
+            cluster.crash_at(victim, world.random_range(1, 40), kind);
         }
         Fault::DiskError => {
-            let calls = [Call::Read, Call::Write, Call::Sync, Call::Names];
+            let calls = [Call::Read, Call::Write, Call::Sync, Call::Metadata];
             if let Some(call) = world.pick(&calls) {
-                drive.fail_at(*call, world.between(1, 20));
+                drive.fail_at(*call, world.random_range(1, 20));
             }
         }
         _ => {
             drive.set_full(true);
-            later(cluster, Duration::from_secs(2), move |_| drive.set_full(false));
+            heal_later(cluster, Duration::from_secs(2), move |_| drive.set_full(false));
         }
     }
-    start_when_down(cluster, victim);
+    restart_after_crash(cluster, victim);
 }
 
 /// Runs work on a node concurrently with other faults.
@@ -116,7 +115,7 @@ fn spawn_on_node<F: Future<Output = ()> + Send + 'static>(
 ) {
     let (cluster, world) = (Arc::clone(cluster), Arc::clone(&cluster.world));
     drop(world.spawn(async move {
-        let _ = cluster.visit(node, 0.0, work).await;
+        let _ = cluster.client_call(node, 0.0, work).await;
     }));
 }
 
@@ -125,13 +124,17 @@ fn others(ids: &[MemberId], except: MemberId) -> Vec<MemberId> {
 }
 
 /// Returns both directions of every link between two groups.
-fn pairs(left: &[MemberId], other: &[MemberId]) -> Vec<(MemberId, MemberId)> {
+fn links_between(left: &[MemberId], other: &[MemberId]) -> Vec<(MemberId, MemberId)> {
     left.iter().flat_map(|a| other.iter().flat_map(|b| [(*a, *b), (*b, *a)])).collect()
 }
 
-/// Undoes something after a random time with this mean.
-fn later(cluster: &Arc<Cluster>, about: Duration, undo: impl FnOnce(&Arc<Cluster>) + Send + 'static) {
-    let (cluster, after) = (Arc::clone(cluster), cluster.world.delay(about));
+/// Heals a fault after a random delay with this mean.
+fn heal_later(
+    cluster: &Arc<Cluster>,
+    mean_delay: Duration,
+    undo: impl FnOnce(&Arc<Cluster>) + Send + 'static,
+) {
+    let (cluster, after) = (Arc::clone(cluster), cluster.world.delay(mean_delay));
     let world = Arc::clone(&cluster.world);
     drop(world.spawn(async move {
         sleep(after).await;
@@ -139,23 +142,23 @@ fn later(cluster: &Arc<Cluster>, about: Duration, undo: impl FnOnce(&Arc<Cluster
     }));
 }
 
-fn cut(cluster: &Arc<Cluster>, cuts: Vec<(MemberId, MemberId)>) {
-    cuts.iter().for_each(|(from, to)| cluster.network.block(*from, *to));
-    later(cluster, Duration::from_millis(1_200), move |cluster| {
-        cuts.iter().for_each(|(from, to)| cluster.network.unblock(*from, *to));
+fn block_links(cluster: &Arc<Cluster>, blocked: Vec<(MemberId, MemberId)>) {
+    blocked.iter().for_each(|(from, to)| cluster.network.block(*from, *to));
+    heal_later(cluster, Duration::from_millis(1_200), move |cluster| {
+        blocked.iter().for_each(|(from, to)| cluster.network.unblock(*from, *to));
     });
 }
 
-fn end(cluster: &Arc<Cluster>, victims: &[MemberId], how: End) {
+fn crash_and_restart(cluster: &Arc<Cluster>, victims: &[MemberId], kind: CrashKind) {
     for victim in victims {
-        cluster.crash(*victim, how);
+        cluster.crash(*victim, kind);
         let victim = *victim;
-        later(cluster, Duration::from_millis(800), move |cluster| cluster.start(victim));
+        heal_later(cluster, Duration::from_millis(800), move |cluster| cluster.start(victim));
     }
 }
 
 /// Waits until a node has crashed because of its disk, and starts it again. Times out if it does not crash.
-fn start_when_down(cluster: &Arc<Cluster>, victim: MemberId) {
+fn restart_after_crash(cluster: &Arc<Cluster>, victim: MemberId) {
     let (cluster, timeout) = (Arc::clone(cluster), cluster.world.delay(Duration::from_secs(1)));
     let world = Arc::clone(&cluster.world);
     drop(world.spawn(async move {
@@ -174,23 +177,23 @@ fn start_when_down(cluster: &Arc<Cluster>, victim: MemberId) {
 fn fake_leader_exit(cluster: &Arc<Cluster>) {
     let Some(leader) = cluster.leader() else { return };
     let others = others(&cluster.ids(), leader);
-    cut(cluster, pairs(&[leader], &others));
+    block_links(cluster, links_between(&[leader], &others));
     for other in others {
         spawn_on_node(cluster, other, move |running| async move {
             let mut members = running.replicas.iter().flat_map(Replicas::members).collect::<Vec<_>>();
             members.push(running.member);
-            join_all(members.iter().map(|member| member.peer_is_gone(leader))).await;
+            join_all(members.iter().map(|member| member.on_peer_exit(leader))).await;
         });
     }
 }
 
 async fn stop(cluster: &Arc<Cluster>, victim: MemberId) {
-    let hands_over = cluster.world.chance(0.5);
-    let leaving = move |running: Running| async move {
-        if hands_over && leadership_of(&running).is_some() {
+    let transfers = cluster.world.chance(0.5);
+    let shutdown = move |running: Running| async move {
+        if transfers && ready_leadership(&running).is_some() {
             drop(running.member.transfer_leadership(None, Duration::from_secs(1)).await);
         }
-        running.process.leave();
+        running.process.request_stop();
         running.member.shutdown().await;
         for other in &running.background {
             other.shutdown().await;
@@ -199,31 +202,31 @@ async fn stop(cluster: &Arc<Cluster>, victim: MemberId) {
             replicas.shutdown().await;
         }
     };
-    let visit = cluster.visit(victim, 0.0, leaving);
-    let _ = SimRuntime::timeout(Duration::from_secs(3), visit).await;
-    end(cluster, &[victim], End::Killed);
+    let request = cluster.client_call(victim, 0.0, shutdown);
+    let _ = SimRuntime::timeout(Duration::from_secs(3), request).await;
+    crash_and_restart(cluster, &[victim], CrashKind::Killed);
 }
 
 fn transfer(cluster: &Arc<Cluster>, victim: MemberId) {
     let to = cluster.world.chance(0.5).then_some(victim);
     let Some(leader) = cluster.leader().filter(|leader| Some(*leader) != to) else { return };
-    let handing = move |running: Running| async move {
+    let transfer = move |running: Running| async move {
         drop(running.member.transfer_leadership(to, Duration::from_secs(1)).await);
     };
-    spawn_on_node(cluster, leader, handing);
+    spawn_on_node(cluster, leader, transfer);
 }
 
-fn worsen_links(cluster: &Arc<Cluster>) {
+fn degrade_links(cluster: &Arc<Cluster>) {
     let (world, ids) = (&cluster.world, cluster.ids());
     for from in &ids {
         for to in &ids {
             if world.chance(0.5) {
-                let delay = Duration::from_millis(world.between(1, 60));
-                let loss = world.between(0, 300) as f64 / 1000.0;
-                let duplication = world.between(0, 300) as f64 / 1000.0;
+                let delay = Duration::from_millis(world.random_range(1, 60));
+                let loss = world.random_range(0, 300) as f64 / 1000.0;
+                let duplication = world.random_range(0, 300) as f64 / 1000.0;
                 cluster.network.set_link_quality(*from, *to, LinkQuality { delay, loss, duplication });
             }
         }
     }
-    later(cluster, Duration::from_millis(1_500), |cluster| cluster.network.reset_link_quality());
+    heal_later(cluster, Duration::from_millis(1_500), |cluster| cluster.network.reset_link_quality());
 }

@@ -19,13 +19,13 @@ use crate::cluster::{Cluster, NoResponse, Running};
 use crate::history::ClientOutcome;
 use crate::plans::keyed_statement;
 use crate::platform::runtime::sleep;
-use crate::sessions::{Attempt, ClientReply, Done, pay_here, write_here};
+use crate::sessions::{Attempt, ClientReply, Done, run_transaction, run_write};
 use crate::setup::Defect;
 
-/// How long a member waits for another leader to be known before it asks again.
-const PAUSE: Duration = Duration::from_millis(25);
+/// The delay before a retry while waiting for a new leader.
+const RETRY_DELAY: Duration = Duration::from_millis(25);
 
-/// An auto-commit write that can be sent again.
+/// A retryable auto-commit write.
 #[derive(Clone)]
 pub struct Write {
     pub plan: Arc<Plan>,
@@ -40,46 +40,51 @@ impl Write {
             forward: metadata.map(|metadata| metadata.key),
             client: self.client_key.clone(),
         };
-        let takes_key = metadata.is_some_and(|metadata| metadata.is_retry) || keys.client.is_some();
-        keyed_statement(&self.plan, &self.parameters, keys, takes_key).0
+        let claims_key = metadata.is_some_and(|metadata| metadata.is_retry) || keys.client.is_some();
+        keyed_statement(&self.plan, &self.parameters, keys, claims_key).0
     }
 }
 
 /// Forwards a client's write to the leader.
-pub async fn write_anywhere(cluster: Arc<Cluster>, running: Running, write: Write) -> ClientReply {
+pub async fn forward_write(cluster: Arc<Cluster>, running: Running, write: Write) -> ClientReply {
     let member = ForwardMember { cluster, running };
-    let mut submission = Submission::once(None);
+    let mut submission = Submission::auto_commit(None);
     loop {
-        let asked = member.leader();
+        let attempted_leader = member.leader();
         let attempt_error = match member.attempt(&mut submission, &write).await {
             Ok(done) => return Ok(done),
             Err(attempt_error) => attempt_error,
         };
-        member.cluster.world.note(|| {
-            format!("node {}: {:?} at {asked:?} of {:?}", member.own(), attempt_error, write.parameters)
+        member.cluster.world.trace(|| {
+            format!(
+                "node {}: {:?} at {attempted_leader:?} of {:?}",
+                member.node_id(),
+                attempt_error,
+                write.parameters
+            )
         });
         if attempt_error == AttemptError::Unknown {
             member.cluster.world.count("forwarded writes without a response");
         }
         let attempt_error = match member.cluster.setup.defect {
-            Some(Defect::UnknownIsNotDone) if attempt_error == AttemptError::Unknown => AttemptError::NotDone,
+            Some(Defect::UnknownAsFailure) if attempt_error == AttemptError::Unknown => AttemptError::NotDone,
             _ => attempt_error,
         };
-        submit::prepare_retry(&member, &mut submission, asked, attempt_error).await?;
-        if member.cluster.setup.defect == Some(Defect::AnotherKeyEachTime) {
-            submission = Submission::once(None);
+        submit::prepare_retry(&member, &mut submission, attempted_leader, attempt_error).await?;
+        if member.cluster.setup.defect == Some(Defect::NewKeyOnRetry) {
+            submission = Submission::auto_commit(None);
         }
     }
 }
 
 /// Forwards a client's transaction to the leader.
-pub async fn pay_anywhere(
+pub async fn forward_transaction(
     cluster: Arc<Cluster>,
     running: Running,
     steps: Vec<Arc<Statement>>,
-    rolls_back: bool,
+    rollback: bool,
 ) -> ClientReply {
-    let mut payment = Payment { member: ForwardMember { cluster, running }, steps, rolls_back };
+    let mut payment = Payment { member: ForwardMember { cluster, running }, steps, rollback };
     submit::commit(&mut payment).await.map(|index| Done { rows: Vec::new(), index })
 }
 
@@ -90,7 +95,7 @@ struct ForwardMember {
 }
 
 impl ForwardMember {
-    fn own(&self) -> MemberId {
+    fn node_id(&self) -> MemberId {
         self.running.process.node
     }
 
@@ -98,27 +103,27 @@ impl ForwardMember {
     async fn attempt(&self, submission: &mut Submission, write: &Write) -> Attempt {
         match self.leader() {
             None => Err(AttemptError::NotDone),
-            Some(node) if node == self.own() => {
+            Some(node) if node == self.node_id() => {
                 let metadata = submission.retry_metadata();
-                let done = write_here(self.running.clone(), write.statement(metadata)).await;
+                let done = run_write(self.running.clone(), write.statement(metadata)).await;
                 done.map_err(|attempt_error| local_outcome(attempt_error, metadata.is_some()))
             }
             Some(node) => {
                 let metadata = submission.forward_metadata(self.keys());
-                let what = if metadata.is_retry { "forwarded writes sent again" } else { "forwarded writes" };
-                self.cluster.world.count(what);
+                let counter = if metadata.is_retry { "forwarded writes retried" } else { "forwarded writes" };
+                self.cluster.world.count(counter);
                 let statement = write.statement(Some(metadata));
-                self.ask(node, move |there| write_here(there, statement)).await
+                self.peer_call(node, move |remote| run_write(remote, statement)).await
             }
         }
     }
 
     /// Sends a request to another member over a connection that may break.
-    async fn ask<F>(&self, node: MemberId, work: impl FnOnce(Running) -> F + Send + 'static) -> Attempt
+    async fn peer_call<F>(&self, node: MemberId, work: impl FnOnce(Running) -> F + Send + 'static) -> Attempt
     where
         F: Future<Output = Attempt> + Send + 'static,
     {
-        match self.cluster.ask(self.own(), node, work).await {
+        match self.cluster.peer_call(self.node_id(), node, work).await {
             Ok(attempt) => attempt,
             Err(NoResponse::Refused) => Err(AttemptError::NotDone),
             Err(NoResponse::Broken) => Err(AttemptError::Unknown),
@@ -126,8 +131,8 @@ impl ForwardMember {
     }
 }
 
-/// If this member's own writer does not know the outcome, it can only be found out with a key. Without one, the
-/// client gets an unknown outcome.
+/// An unknown outcome from the local writer can only be resolved with a key. Without one, it is reported to
+/// the client.
 fn local_outcome(attempt_error: AttemptError<ClientOutcome>, has_key: bool) -> AttemptError<ClientOutcome> {
     if attempt_error == AttemptError::Unknown && !has_key {
         AttemptError::Final(ClientOutcome::Unknown)
@@ -144,7 +149,7 @@ impl Leader for ForwardMember {
     }
 
     fn keys(&self) -> &Arc<KeyAllocator> {
-        &self.running.ring
+        &self.running.key_allocator
     }
 
     fn leader(&self) -> Option<MemberId> {
@@ -152,22 +157,22 @@ impl Leader for ForwardMember {
     }
 
     async fn leader_change(&self) {
-        sleep(PAUSE).await;
+        sleep(RETRY_DELAY).await;
     }
 
     async fn resolve(&self, key: ForwardKey) -> Option<Resolution> {
         self.cluster.world.count("keys resolved");
         let resolved = match self.leader() {
             None => None,
-            Some(node) if node == self.own() => submit::resolve_locally(&self.running.writer, key).await,
+            Some(node) if node == self.node_id() => submit::resolve_locally(&self.running.writer, key).await,
             Some(node) => {
                 let resolving =
-                    move |there: Running| async move { submit::resolve_locally(&there.writer, key).await };
-                self.cluster.ask(self.own(), node, resolving).await.ok().flatten()
+                    move |remote: Running| async move { submit::resolve_locally(&remote.writer, key).await };
+                self.cluster.peer_call(self.node_id(), node, resolving).await.ok().flatten()
             }
         };
         match self.cluster.setup.defect {
-            Some(Defect::ResolvedTooEarly) => resolved.or(Some(Resolution::Never)),
+            Some(Defect::ResolvedTooEarly) => resolved.or(Some(Resolution::NotApplied)),
             _ => resolved,
         }
     }
@@ -178,7 +183,7 @@ struct Payment {
     member: ForwardMember,
     steps: Vec<Arc<Statement>>,
     /// Whether the client rolls back instead of committing.
-    rolls_back: bool,
+    rollback: bool,
 }
 
 impl Leader for Payment {
@@ -207,16 +212,18 @@ impl Leader for Payment {
 
 impl submit::Transaction for Payment {
     async fn commit(&mut self, metadata: ForwardMetadata) -> Result<LogIndex, AttemptError<ClientOutcome>> {
-        let (steps, rolls_back) = (self.steps.clone(), self.rolls_back);
+        let (steps, rollback) = (self.steps.clone(), self.rollback);
         let done = match self.leader() {
             None => Err(AttemptError::NotDone),
-            Some(node) if node == self.member.own() => {
-                let done = pay_here(self.member.running.clone(), steps, rolls_back, None).await;
+            Some(node) if node == self.member.node_id() => {
+                let done = run_transaction(self.member.running.clone(), steps, rollback, None).await;
                 done.map_err(|attempt_error| local_outcome(attempt_error, false))
             }
             Some(node) => {
                 self.member
-                    .ask(node, move |there| pay_here(there, steps, rolls_back, Some(metadata.key)))
+                    .peer_call(node, move |remote| {
+                        run_transaction(remote, steps, rollback, Some(metadata.key))
+                    })
                     .await
             }
         };

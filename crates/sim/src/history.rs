@@ -4,8 +4,7 @@
 //!   it definitely failed, it never is. If its outcome is unknown, both are correct.
 //! - Every increment of a counter gets a different number.
 //! - Transfers neither create nor destroy money.
-//! - Registers, which clients read and write, are linearizable, each key by itself
-//!   ([`crate::linearizability`]).
+//! - Registers, which clients read and write, are linearizable, per key ([`crate::linearizability`]).
 //! - The log index that comes with a response is never lower than one that any client had seen before the
 //!   request was sent.
 
@@ -22,9 +21,9 @@ use crate::world::World;
 /// The outcome of a write, as seen by its client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientOutcome {
-    Done,
+    Committed,
     /// It definitely did not take effect, and never will.
-    Never,
+    Aborted,
     Unknown,
 }
 
@@ -34,16 +33,16 @@ pub struct RequestStart {
     /// The time of the request, in nanoseconds.
     at: u64,
     /// The highest log index that any client had seen by then.
-    floor: LogIndex,
+    index_seen: LogIndex,
 }
 
 /// The content of the graph at the end of a run.
 #[derive(Debug, Default)]
 pub struct FinalState {
     pub serials: Vec<i64>,
-    pub paid: Vec<i64>,
+    pub payments: Vec<i64>,
     pub bulk: BTreeMap<i64, u64>,
-    pub junk: u64,
+    pub aborted_rows: u64,
     pub counters: BTreeMap<String, i64>,
     pub registers: BTreeMap<String, Option<i64>>,
     pub balances: Vec<i64>,
@@ -53,7 +52,7 @@ pub struct FinalState {
 #[derive(Default)]
 struct Records {
     /// The highest log index that any client has seen.
-    floor: LogIndex,
+    index_seen: LogIndex,
     writes: BTreeMap<i64, ClientOutcome>,
     payments: BTreeMap<i64, ClientOutcome>,
     bulks: BTreeMap<i64, ClientOutcome>,
@@ -62,13 +61,13 @@ struct Records {
     registers: BTreeMap<String, Vec<Operation>>,
     /// The first response under each idempotency key: the log index at which the write was applied, and the
     /// number.
-    decided: BTreeMap<String, (LogIndex, Option<i64>)>,
+    keyed_results: BTreeMap<String, (LogIndex, Option<i64>)>,
 }
 
 #[derive(Default)]
 struct Counter {
     /// The values returned by increments.
-    given: BTreeSet<i64>,
+    returned: BTreeSet<i64>,
     /// The number of increments whose outcome is unknown.
     unknown: i64,
 }
@@ -87,27 +86,27 @@ impl History {
         Arc::new(History { world, records: Mutex::default() })
     }
 
-    pub fn ask(&self) -> RequestStart {
-        RequestStart { at: now(), floor: self.records.lock().floor }
+    pub fn begin_request(&self) -> RequestStart {
+        RequestStart { at: now(), index_seen: self.records.lock().index_seen }
     }
 
     /// Records a response that depends on this log index, and checks that the index is not too low.
-    pub fn record_index(&self, asked: RequestStart, what: &str, index: LogIndex) {
-        if index < asked.floor {
-            self.world.find(format!(
-                "a client saw index {index} in {what}, but index {} had been seen before the request",
-                asked.floor
+    pub fn record_index(&self, invoked: RequestStart, kind: &str, index: LogIndex) {
+        if index < invoked.index_seen {
+            self.world.report_violation(format!(
+                "a client saw index {index} in {kind}, but index {} had been seen before the request",
+                invoked.index_seen
             ));
         }
         let mut records = self.records.lock();
-        records.floor = records.floor.max(index);
+        records.index_seen = records.index_seen.max(index);
     }
 
     pub fn record_write(&self, serial: i64, outcome: ClientOutcome) {
         self.records.lock().writes.insert(serial, outcome);
     }
 
-    pub fn paid(&self, serial: i64, outcome: ClientOutcome) {
+    pub fn record_payment(&self, serial: i64, outcome: ClientOutcome) {
         self.records.lock().payments.insert(serial, outcome);
     }
 
@@ -116,14 +115,16 @@ impl History {
     }
 
     /// Records an increment, with the number returned to its client.
-    pub fn record_increment(&self, name: &str, record_index: Result<i64, ClientOutcome>) {
+    pub fn record_increment(&self, name: &str, result: Result<i64, ClientOutcome>) {
         let mut records = self.records.lock();
         let counter = records.counters.entry(name.to_owned()).or_default();
-        match record_index {
+        match result {
             Ok(number) => {
-                if !counter.given.insert(number) {
+                if !counter.returned.insert(number) {
                     drop(records);
-                    self.world.find(format!("{name}: two increments both returned {number}: one is lost"));
+                    self.world.report_violation(format!(
+                        "{name}: two increments both returned {number}: one is lost"
+                    ));
                 }
             }
             Err(ClientOutcome::Unknown) => counter.unknown += 1,
@@ -132,12 +133,12 @@ impl History {
     }
 
     /// Records a response under an idempotency key, and checks that it is the same as the first one.
-    pub fn decided(&self, key: &str, index: LogIndex, number: Option<i64>) {
+    pub fn record_keyed_result(&self, key: &str, index: LogIndex, number: Option<i64>) {
         let now = (index, number);
-        let first = *self.records.lock().decided.entry(key.to_owned()).or_insert(now);
+        let first = *self.records.lock().keyed_results.entry(key.to_owned()).or_insert(now);
         if first != now {
-            self.world.find(format!(
-                "key {key} decided twice: (index, number) was first {first:?} and then {now:?}"
+            self.world.report_violation(format!(
+                "key {key} has two results: (index, number) was first {first:?} and then {now:?}"
             ));
         }
     }
@@ -146,34 +147,35 @@ impl History {
     pub fn record_operation(
         &self,
         key: &str,
-        asked: RequestStart,
+        invoked: RequestStart,
         call: RegisterCall,
         outcome: ClientOutcome,
     ) {
-        if outcome == ClientOutcome::Never {
+        if outcome == ClientOutcome::Aborted {
             return;
         }
-        let end = (outcome == ClientOutcome::Done).then(now);
+        let end = (outcome == ClientOutcome::Committed).then(now);
         let mut records = self.records.lock();
-        records.registers.entry(key.to_owned()).or_default().push(Operation { begin: asked.at, end, call });
+        records.registers.entry(key.to_owned()).or_default().push(Operation { begin: invoked.at, end, call });
     }
 
-    /// Checks the serial numbers that a reader has seen. Everything that had been acknowledged when it asked
-    /// must be among them.
+    /// Checks that a read includes every write that was acknowledged before it started.
     pub fn check_read(&self, acknowledged: &BTreeSet<i64>, seen: &[i64]) {
         let set: BTreeSet<i64> = seen.iter().copied().collect();
         if set.len() != seen.len() {
-            self.world.find("a reader saw a write twice");
+            self.world.report_violation("a reader saw a write twice");
         }
         if let Some(missing) = acknowledged.iter().find(|serial| !set.contains(serial)) {
-            self.world.find(format!("write {missing} was acknowledged, and a later reader did not see it"));
+            self.world.report_violation(format!(
+                "write {missing} was acknowledged, and a later reader did not see it"
+            ));
         }
         let records = self.records.lock();
-        let never =
-            seen.iter().find(|serial| records.writes.get(serial) == Some(&ClientOutcome::Never)).copied();
+        let aborted =
+            seen.iter().find(|serial| records.writes.get(serial) == Some(&ClientOutcome::Aborted)).copied();
         drop(records);
-        if let Some(never) = never {
-            self.world.find(format!("write {never} certainly failed, and a reader saw it"));
+        if let Some(aborted) = aborted {
+            self.world.report_violation(format!("write {aborted} definitely failed, and a reader saw it"));
         }
     }
 
@@ -182,15 +184,16 @@ impl History {
         records
             .writes
             .iter()
-            .filter(|(_, outcome)| **outcome == ClientOutcome::Done)
+            .filter(|(_, outcome)| **outcome == ClientOutcome::Committed)
             .map(|(serial, _)| *serial)
             .collect()
     }
 
-    pub fn balances(&self, seen: &[i64], expected_total: i64) {
+    pub fn check_balances(&self, seen: &[i64], expected_total: i64) {
         let total: i64 = seen.iter().sum();
         if total != expected_total {
-            self.world.find(format!("accounts hold {total}, and {expected_total} was put in: {seen:?}"));
+            self.world
+                .report_violation(format!("the accounts total {total}, expected {expected_total}: {seen:?}"));
         }
     }
 
@@ -198,15 +201,15 @@ impl History {
     /// order was checked.
     pub fn check(&self, last: &FinalState, expected_total: i64) -> usize {
         let records = self.records.lock();
-        let mut problems = Vec::new();
-        check_serials("write", &records.writes, &last.serials, &mut problems);
-        check_serials("payment", &records.payments, &last.paid, &mut problems);
-        check_bulks(&records.bulks, &last.bulk, &mut problems);
-        if last.junk > 0 {
-            problems.push(format!("{} rows from failed statements exist", last.junk));
+        let mut violations = Vec::new();
+        check_serials("write", &records.writes, &last.serials, &mut violations);
+        check_serials("payment", &records.payments, &last.payments, &mut violations);
+        check_bulks(&records.bulks, &last.bulk, &mut violations);
+        if last.aborted_rows > 0 {
+            violations.push(format!("{} rows from failed statements exist", last.aborted_rows));
         }
         for (name, counter) in &records.counters {
-            counter.check(name, last.counters.get(name).copied().unwrap_or(0), &mut problems);
+            counter.check(name, last.counters.get(name).copied().unwrap_or(0), &mut violations);
         }
         let mut checked = 0;
         for (key, operations) in &records.registers {
@@ -214,24 +217,24 @@ impl History {
             let (begin, value) = (now(), last.registers.get(key).copied().flatten());
             operations.push(Operation { begin, end: Some(begin + 1), call: RegisterCall::Read(value) });
             checked += operations.len();
-            if let Err(why) = linearizability::check(&operations) {
-                problems.push(format!("{key} is not linearizable: {why}"));
+            if let Err(reason) = linearizability::check(&operations) {
+                violations.push(format!("{key} is not linearizable: {reason}"));
             }
         }
         drop(records);
-        self.balances(&last.balances, expected_total);
-        problems.into_iter().for_each(|problem| self.world.find(problem));
+        self.check_balances(&last.balances, expected_total);
+        violations.into_iter().for_each(|violation| self.world.report_violation(violation));
         checked
     }
 
     /// Returns the number of writes with each outcome.
     pub fn summary(&self) -> [(&'static str, u64); 3] {
         let records = self.records.lock();
-        let of = |outcome| records.writes.values().filter(|other| **other == outcome).count() as u64;
+        let count = |outcome| records.writes.values().filter(|other| **other == outcome).count() as u64;
         [
-            ("writes acknowledged", of(ClientOutcome::Done)),
-            ("writes certainly failed", of(ClientOutcome::Never)),
-            ("writes of unknown outcome", of(ClientOutcome::Unknown)),
+            ("writes acknowledged", count(ClientOutcome::Committed)),
+            ("writes definitely failed", count(ClientOutcome::Aborted)),
+            ("writes of unknown outcome", count(ClientOutcome::Unknown)),
         ]
     }
 }
@@ -243,49 +246,49 @@ pub fn bulk_rows(serial: i64) -> u64 {
 }
 
 fn check_serials(
-    what: &str,
-    record_index: &BTreeMap<i64, ClientOutcome>,
+    kind: &str,
+    outcomes: &BTreeMap<i64, ClientOutcome>,
     found: &[i64],
-    problems: &mut Vec<String>,
+    violations: &mut Vec<String>,
 ) {
     let mut times: BTreeMap<i64, u64> = BTreeMap::new();
     found.iter().for_each(|serial| *times.entry(*serial).or_default() += 1);
     for (serial, times) in &times {
         if *times > 1 {
-            problems.push(format!("{what} {serial} exists {times} times"));
+            violations.push(format!("{kind} {serial} exists {times} times"));
         }
-        if !record_index.contains_key(serial) {
-            problems.push(format!("{what} {serial} exists but was never written"));
+        if !outcomes.contains_key(serial) {
+            violations.push(format!("{kind} {serial} exists but was never written"));
         }
     }
-    for (serial, outcome) in record_index {
-        let is_there = times.contains_key(serial);
-        if *outcome == ClientOutcome::Done && !is_there {
-            problems.push(format!("{what} {serial} was acknowledged and is lost"));
+    for (serial, outcome) in outcomes {
+        let exists = times.contains_key(serial);
+        if *outcome == ClientOutcome::Committed && !exists {
+            violations.push(format!("{kind} {serial} was acknowledged and is lost"));
         }
-        if *outcome == ClientOutcome::Never && is_there {
-            problems.push(format!("{what} {serial} certainly failed but exists"));
+        if *outcome == ClientOutcome::Aborted && exists {
+            violations.push(format!("{kind} {serial} definitely failed but exists"));
         }
     }
 }
 
 fn check_bulks(
-    record_index: &BTreeMap<i64, ClientOutcome>,
+    outcomes: &BTreeMap<i64, ClientOutcome>,
     found_rows: &BTreeMap<i64, u64>,
-    problems: &mut Vec<String>,
+    violations: &mut Vec<String>,
 ) {
-    for (serial, outcome) in record_index {
+    for (serial, outcome) in outcomes {
         let found = found_rows.get(serial).copied().unwrap_or(0);
-        let is_whole = found == bulk_rows(*serial);
+        let is_complete = found == bulk_rows(*serial);
         match outcome {
-            ClientOutcome::Done if !is_whole => {
-                problems.push(format!("bulk {serial} was acknowledged and has {found} rows"))
+            ClientOutcome::Committed if !is_complete => {
+                violations.push(format!("bulk {serial} was acknowledged and has {found} rows"))
             }
-            ClientOutcome::Never if found > 0 => {
-                problems.push(format!("bulk {serial} certainly failed and has {found} rows"))
+            ClientOutcome::Aborted if found > 0 => {
+                violations.push(format!("bulk {serial} definitely failed and has {found} rows"))
             }
-            ClientOutcome::Unknown if found > 0 && !is_whole => {
-                problems.push(format!("bulk {serial} is partially applied: {found}"))
+            ClientOutcome::Unknown if found > 0 && !is_complete => {
+                violations.push(format!("bulk {serial} is partially applied: {found}"))
             }
             _ => {}
         }
@@ -293,14 +296,16 @@ fn check_bulks(
 }
 
 impl Counter {
-    fn check(&self, name: &str, value: i64, problems: &mut Vec<String>) {
-        let done = self.given.len() as i64;
+    fn check(&self, name: &str, value: i64, violations: &mut Vec<String>) {
+        let done = self.returned.len() as i64;
         if value < done || value > done + self.unknown {
-            problems
-                .push(format!("{name} is {value}; {done} increments are certain, {} possible", self.unknown));
+            violations.push(format!(
+                "{name} is {value}; {done} increments were acknowledged, {} possible",
+                self.unknown
+            ));
         }
-        if self.given.last().is_some_and(|highest| *highest > value) {
-            problems.push(format!("{name} is {value}, but a client saw {:?}", self.given.last()));
+        if self.returned.last().is_some_and(|highest| *highest > value) {
+            violations.push(format!("{name} is {value}, but a client saw {:?}", self.returned.last()));
         }
     }
 }

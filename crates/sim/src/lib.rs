@@ -1,38 +1,37 @@
 //! Simulates whole clusters in one thread. The real code for Raft, log, state machine and writes runs on a
 //! simulated network and simulated disks, in virtual time.
 //!
-//! A number, the *seed*, decides everything that happens: the size of the cluster, what breaks and when, and
-//! how long each message and each flush takes. The same seed gives the same run, byte for byte, so every
-//! problem that is found can be replayed. `docs/architecture/simulation.md` says what is real and what is
-//! simulated, and how to replay a seed.
+//! The seed determines everything: the size of the cluster, the faults and their timing, and how long each
+//! message and each flush takes. The same seed gives the same run, byte for byte, so every failure can be
+//! replayed. `docs/architecture/simulation.md` says what is real and what is simulated, and how to replay a
+//! seed.
 //!
 //! # A run
 //!
-//! 1. [`run`] runs a seed. [`setup`] draws the settings of the run, and [`cluster`] starts the nodes.
+//! 1. [`run`] runs a seed. [`setup`] generates the settings of the run, and [`cluster`] starts the nodes.
 //! 2. Each start of a node creates a [`process`]. Its tasks run on the simulated [`runtime`] and [`host`], and
 //!    use the simulated [`disk`] and [`network`]. A crash drops all tasks of the process together.
 //!    In half of the runs a node has two Raft groups ([`background`]).
-//! 3. [`clients`] send statements, whose plans come from [`plans`]. [`sessions`] stands in for the
-//!    server's sessions and gives the statements to the writer of a node. [`forwards`] sends them from the other
+//! 3. [`clients`] send statements, whose plans come from [`plans`]. [`sessions`] stands in for the server's
+//!    sessions and submits the statements to the writer of a node. [`forwarding`] sends them from the other
 //!    nodes to the leader.
-//! 4. Meanwhile, [`faults`] cuts links, kills nodes and breaks disks.
+//! 4. Meanwhile, [`faults`] injects partitions, crashes and disk errors.
 //! 5. [`machine`] wraps the real state machine and reports what it applies. The [`oracle`] passes these
-//!    reports and others to the [`invariants`], which check them. A panic of a node is a problem too
+//!    reports and others to the [`invariants`], which check them. A node panic is also a violation
 //!    ([`panics`]).
 //! 6. At the end everything is healed. [`history`] compares the content of the graph with what the clients
-//!    observed, and uses [`linearizability`] for some of it. [`report`] sums up what has happened.
+//!    observed, and uses [`linearizability`] for some of it. [`report`] summarizes the run.
 //!
 //! Every third seed runs a different scenario, which adds, moves and removes databases and nodes under faults
 //! ([`moves`]).
 //!
 //! # Design
 //!
-//! - All random numbers, the trace and the findings go through one [`world`]. So a run depends on its seed
+//! - All random numbers, the trace and the violations go through one [`world`]. So a run depends on its seed
 //!   alone.
-//! - An invariant sees only events, and not how the cluster is built. So each of them is a small file of its
-//!   own.
-//! - [`run`] keeps the beginning and the end of a run apart from what happens in between. So a test can script
-//!   its own sequence of faults (`tests/schedules.rs`) instead of drawing one.
+//! - Invariants see only events, not the cluster's internals, so each is a small separate file.
+//! - [`run`] separates setup and verification from the scenario, so a test can script its own faults
+//!   (`tests/schedules.rs`).
 //!
 //! # Limitations
 //!

@@ -1,11 +1,11 @@
 //! Checks whether the history of one register is linearizable: whether there is an order of its operations
 //! that explains all responses.
 //!
-//! This is Wing and Gong's algorithm with Lowe's memoization. It puts the operations in order one by one. The
+//! This is Wing and Gong's algorithm with Lowe's memoization. It linearizes the operations one by one. The
 //! next one must have begun before any of the remaining ones ended. If the search revisits the same set of
-//! operations with the same value, it does not continue from there.
+//! operations with the same value, it backtracks.
 //!
-//! If the end of an operation is not known, it may take effect at any time after its beginning, or never.
+//! An operation without a response may take effect at any time after its invocation, or never.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ pub enum RegisterCall {
     Write(i64),
     /// Changes the value to `new` if it is `old`. `done` is the result that the client saw, or None if it got
     /// no response.
-    Exchange {
+    CompareAndSet {
         old: i64,
         new: i64,
         done: Option<bool>,
@@ -32,18 +32,17 @@ pub struct Operation {
 }
 
 impl RegisterCall {
-    /// Returns the value after the operation. Returns None if the operation cannot have had its response with
-    /// this value.
+    /// Returns the value after the operation, or None if its response is inconsistent with `value`.
     fn apply(self, value: Option<i64>) -> Option<Option<i64>> {
         match self {
             RegisterCall::Read(seen) => (seen == value).then_some(value),
             RegisterCall::Write(new) => Some(Some(new)),
-            RegisterCall::Exchange { old, new, done } => {
-                let is_met = value == Some(old);
-                if done.is_some_and(|done| done != is_met) {
+            RegisterCall::CompareAndSet { old, new, done } => {
+                let is_match = value == Some(old);
+                if done.is_some_and(|done| done != is_match) {
                     return None;
                 }
-                Some(if is_met { Some(new) } else { value })
+                Some(if is_match { Some(new) } else { value })
             }
         }
     }
@@ -51,14 +50,14 @@ impl RegisterCall {
 
 /// A bitset of the operations that are already linearized.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Taken(Vec<u64>);
+struct Linearized(Vec<u64>);
 
-impl Taken {
-    fn none(len: usize) -> Taken {
-        Taken(vec![0; len.div_ceil(64)])
+impl Linearized {
+    fn new(len: usize) -> Linearized {
+        Linearized(vec![0; len.div_ceil(64)])
     }
 
-    fn has(&self, at: usize) -> bool {
+    fn contains(&self, at: usize) -> bool {
         self.0[at / 64] >> (at % 64) & 1 == 1
     }
 
@@ -70,10 +69,10 @@ impl Taken {
 /// Checks the operations on one register.
 ///
 /// # Errors
-/// When no order explains the responses. The message says how many operations could be put in order at most.
+/// When no order explains the responses. The message gives the length of the longest linearizable prefix.
 pub fn check(operations: &[Operation]) -> Result<(), String> {
-    // A read without a response says nothing, so it is omitted. A write without a response may have taken
-    // effect, so it stays.
+    // A read without a response is omitted. A write without a response is kept, because it may have taken
+    // effect.
     let mut operations: Vec<Operation> = operations
         .iter()
         .filter(|operation| operation.end.is_some() || !matches!(operation.call, RegisterCall::Read(_)))
@@ -81,7 +80,7 @@ pub fn check(operations: &[Operation]) -> Result<(), String> {
         .collect();
     operations.sort_by_key(|operation| (operation.begin, operation.end));
     let finished = operations.iter().filter(|operation| operation.end.is_some()).count();
-    let mut taken = Taken::none(operations.len());
+    let mut linearized = Linearized::new(operations.len());
     let mut value = None;
     let mut seen = BTreeSet::new();
     // The operations in their order, each with the value before it.
@@ -92,9 +91,9 @@ pub fn check(operations: &[Operation]) -> Result<(), String> {
             return Ok(());
         }
         // The next operation must have begun before any of the remaining ones ended.
-        let left = |at: &usize| !taken.has(*at);
-        let first_end = (0..operations.len()).filter(left).filter_map(|at| operations[at].end).min();
-        let next = (from..operations.len()).filter(left).find_map(|at| {
+        let is_remaining = |at: &usize| !linearized.contains(*at);
+        let first_end = (0..operations.len()).filter(is_remaining).filter_map(|at| operations[at].end).min();
+        let next = (from..operations.len()).filter(is_remaining).find_map(|at| {
             if first_end.is_some_and(|end| operations[at].begin > end) {
                 return None;
             }
@@ -102,15 +101,15 @@ pub fn check(operations: &[Operation]) -> Result<(), String> {
         });
         match next {
             Some((at, after)) => {
-                taken.flip(at);
-                if seen.insert((taken.clone(), after)) {
+                linearized.flip(at);
+                if seen.insert((linearized.clone(), after)) {
                     path.push((at, value));
                     value = after;
                     done += usize::from(operations[at].end.is_some());
                     best = best.max(done);
                     from = 0;
                 } else {
-                    taken.flip(at);
+                    linearized.flip(at);
                     from = at + 1;
                 }
             }
@@ -118,7 +117,7 @@ pub fn check(operations: &[Operation]) -> Result<(), String> {
                 let Some((at, before)) = path.pop() else {
                     return Err(format!("at most {best} of {finished} operations can be put in order"));
                 };
-                taken.flip(at);
+                linearized.flip(at);
                 value = before;
                 done -= usize::from(operations[at].end.is_some());
                 from = at + 1;

@@ -1,5 +1,4 @@
-//! Wraps the real state machine, and reports to the oracle what it applies and in which state it is
-//! afterwards.
+//! Wraps the real state machine, and reports applied entries and the resulting state to the oracle.
 
 use std::io;
 use std::sync::Arc;
@@ -14,34 +13,34 @@ use crate::oracle::Oracle;
 use crate::platform::process::SimProcess;
 
 /// The states of the nodes are compared at log indexes that are multiples of this.
-const COMPARED_EVERY: LogIndex = 16;
+const COMPARE_INTERVAL: LogIndex = 16;
 
-pub struct Observed {
+pub struct ObservedMachine {
     inner: Machine,
     replica: Arc<ReplicaState>,
     process: Arc<SimProcess>,
     oracle: Arc<Oracle>,
     /// If set, one in this many entries is lost before it is applied. This is an injected bug that the checks
     /// must find.
-    loses: Option<u64>,
+    loss_one_in: Option<u64>,
     /// Nothing is published while this is true.
     is_recovering: bool,
 }
 
-impl Observed {
+impl ObservedMachine {
     pub fn new(
         inner: Machine,
         replica: Arc<ReplicaState>,
         process: Arc<SimProcess>,
         oracle: Arc<Oracle>,
-        loses: Option<u64>,
+        loss_one_in: Option<u64>,
     ) -> Self {
         oracle.observe(&Event::Installed { node: process.node, last: None });
-        Observed { inner, replica, process, oracle, loses, is_recovering: false }
+        ObservedMachine { inner, replica, process, oracle, loss_one_in, is_recovering: false }
     }
 
     /// Reports the current state.
-    fn state(&self, is_installed: bool) {
+    fn report_state(&self, is_installed: bool) {
         if self.is_recovering {
             return;
         }
@@ -50,10 +49,12 @@ impl Observed {
         let (node, index) = (self.process.node, published.index);
         let mut table = Vec::new();
         if let Err(error) = self.replica.keys.lock().write(&mut table) {
-            self.process.world.find(format!("the keys of node {node} cannot be written: {error}"));
+            self.process
+                .world
+                .report_violation(format!("the keys of node {node} cannot be written: {error}"));
         }
         let keys = crc32c::crc32c(&table);
-        self.process.world.note(|| {
+        self.process.world.trace(|| {
             format!("apply {node}: {number} transactions at {index}, {fingerprint:032x} {keys:08x}")
         });
         self.oracle.observe(&Event::State { node, index, fingerprint, number, keys });
@@ -61,22 +62,22 @@ impl Observed {
         self.oracle.observe(&Event::History { node, view, history, is_installed });
     }
 
-    fn lose_some(&self, batch: &mut [CommittedEntry]) {
-        let Some(one_in) = self.loses else { return };
+    fn drop_random_entries(&self, batch: &mut [CommittedEntry]) {
+        let Some(one_in) = self.loss_one_in else { return };
         for entry in batch.iter_mut().filter(|entry| !entry.payload.is_empty()) {
-            if self.process.world.between(1, one_in) == 1 {
+            if self.process.world.random_range(1, one_in) == 1 {
                 entry.payload = Bytes::new();
                 self.process.world.count("entries lost before apply");
             }
         }
     }
 
-    fn apply_together(&mut self, mut batch: Vec<CommittedEntry>) -> Vec<Applied> {
-        let seen: Vec<OracleEntry> = batch.iter().map(entry_of).collect();
-        self.lose_some(&mut batch);
+    fn apply_batch(&mut self, mut batch: Vec<CommittedEntry>) -> Vec<Applied> {
+        let seen: Vec<OracleEntry> = batch.iter().map(oracle_entry).collect();
+        self.drop_random_entries(&mut batch);
         let outcomes = self.inner.apply(batch);
         for (entry, outcome) in seen.into_iter().zip(&outcomes) {
-            self.process.world.note(|| {
+            self.process.world.trace(|| {
                 let OracleEntry { index, leader, crc } = entry;
                 format!(
                     "apply {}: {index} of {}/{} {crc:08x} {outcome:?}",
@@ -85,22 +86,22 @@ impl Observed {
             });
             self.oracle.observe(&Event::Applied { node: self.process.node, entry, outcome: outcome.clone() });
         }
-        self.state(false);
+        self.report_state(false);
         outcomes
     }
 }
 
-fn entry_of(entry: &CommittedEntry) -> OracleEntry {
+fn oracle_entry(entry: &CommittedEntry) -> OracleEntry {
     OracleEntry { index: entry.index, leader: entry.leader, crc: crc32c::crc32c(&entry.payload) }
 }
 
-impl StateMachine for Observed {
+impl StateMachine for ObservedMachine {
     fn apply(&mut self, mut entries: Vec<CommittedEntry>) -> Vec<Applied> {
         let mut outcomes = Vec::with_capacity(entries.len());
         while !entries.is_empty() {
-            let cut = entries.iter().position(|entry| entry.index % COMPARED_EVERY == 0);
-            let rest = cut.map_or_else(Vec::new, |at| entries.split_off(at + 1));
-            outcomes.extend(self.apply_together(entries));
+            let split = entries.iter().position(|entry| entry.index % COMPARE_INTERVAL == 0);
+            let rest = split.map_or_else(Vec::new, |at| entries.split_off(at + 1));
+            outcomes.extend(self.apply_batch(entries));
             entries = rest;
         }
         self.process.world.count_many("entries applied", outcomes.len() as u64);
@@ -110,12 +111,12 @@ impl StateMachine for Observed {
     fn set_recovering(&mut self, is_recovering: bool) {
         self.inner.set_recovering(is_recovering);
         self.is_recovering = is_recovering;
-        self.state(true);
+        self.report_state(true);
     }
 
     /// Some small batches go to another thread too, because the simulation has few large ones.
     fn is_quick(&self, entries: &[CommittedEntry]) -> bool {
-        self.inner.is_quick(entries) && entries.iter().all(|entry| entry.index % COMPARED_EVERY != 5)
+        self.inner.is_quick(entries) && entries.iter().all(|entry| entry.index % COMPARE_INTERVAL != 5)
     }
 
     fn check_snapshot(&self) -> samyama_raft::Decode {
@@ -127,7 +128,7 @@ impl StateMachine for Observed {
     }
 
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
-        self.process.world.count("snapshots begun");
+        self.process.world.count("snapshots started");
         self.inner.snapshot_source()
     }
 
@@ -138,8 +139,8 @@ impl StateMachine for Observed {
     fn install(&mut self, staged: StagedState, last: Option<LogIndex>) {
         self.inner.install(staged, last);
         self.process.world.count("snapshots installed");
-        self.process.world.note(|| format!("apply {}: a snapshot up to {last:?}", self.process.node));
+        self.process.world.trace(|| format!("apply {}: a snapshot up to {last:?}", self.process.node));
         self.oracle.observe(&Event::Installed { node: self.process.node, last });
-        self.state(true);
+        self.report_state(true);
     }
 }

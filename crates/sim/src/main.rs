@@ -1,4 +1,4 @@
-//! Runs seeds, and prints what they have found and how to replay it.
+//! Runs seeds, and prints any violations and how to reproduce them.
 
 use std::fs::File;
 use std::io::{self, IsTerminal, Write};
@@ -7,13 +7,13 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use samyama_sim::report::{Report, Total};
+use samyama_sim::report::{Report, Summary};
 use samyama_sim::run::{Options, run_seed};
 
 const USAGE: &str = "samyama-sim: seeded simulation of whole clusters
 
   --seeds N      run N seeds (200)
-  --first S      the first of them (1)
+  --first S      the first seed (1)
   --hours H      run for H hours of wall-clock time instead
   --seed S       run one seed, and print its statistics
   --trace FILE   with --seed: write everything that happened to FILE
@@ -36,11 +36,11 @@ fn parse() -> Result<Arguments, String> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let mut arguments =
         Arguments { seeds: 200, first: 1, limit: None, seed: None, trace: None, threads, replay: 20 };
-    let mut words = std::env::args().skip(1);
-    while let Some(word) = words.next() {
-        let mut value = || words.next().ok_or_else(|| format!("{word} needs a value"));
+    let mut args = std::env::args().skip(1);
+    while let Some(arg) = args.next() {
+        let mut value = || args.next().ok_or_else(|| format!("{arg} needs a value"));
         let number = |text: String| text.parse::<u64>().map_err(|_| format!("{text} is not a number"));
-        match word.as_str() {
+        match arg.as_str() {
             "--seeds" => arguments.seeds = number(value()?)?,
             "--first" => arguments.first = number(value()?)?,
             "--seed" => arguments.seed = Some(number(value()?)?),
@@ -52,7 +52,7 @@ fn parse() -> Result<Arguments, String> {
                 arguments.limit = Some(Duration::from_secs_f64(hours.max(0.0) * 3600.0));
             }
             "--help" | "-h" => return Err(USAGE.into()),
-            _ => return Err(format!("unknown option {word}\n\n{USAGE}")),
+            _ => return Err(format!("unknown option {arg}\n\n{USAGE}")),
         }
     }
     Ok(arguments)
@@ -66,15 +66,15 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let is_good = match arguments.seed {
-        Some(seed) => show(seed, arguments.trace.as_deref()),
+    let passed = match arguments.seed {
+        Some(seed) => run_single(seed, arguments.trace.as_deref()),
         None => campaign(&arguments),
     };
-    if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// Runs one seed and prints its counters. Returns whether it passed.
-fn show(seed: u64, trace: Option<&str>) -> bool {
+fn run_single(seed: u64, trace: Option<&str>) -> bool {
     let report = run_seed(seed, Options { defect: None, is_traced: trace.is_some() });
     if let Some(path) = trace
         && let Err(error) = File::create(path).and_then(|mut file| file.write_all(&report.trace))
@@ -82,19 +82,19 @@ fn show(seed: u64, trace: Option<&str>) -> bool {
         eprintln!("{path}: {error}");
         return false;
     }
-    let mut total = Total::default();
+    let mut total = Summary::default();
     total.add(&report);
     print!("{total}");
-    check_scenario(&report);
-    report.findings.is_empty()
+    print_violations(&report);
+    report.violations.is_empty()
 }
 
-fn check_scenario(report: &Report) {
-    for finding in &report.findings {
-        println!("seed {}: {finding}", report.seed);
+fn print_violations(report: &Report) {
+    for violation in &report.violations {
+        println!("seed {}: {violation}", report.seed);
     }
-    if !report.findings.is_empty() {
-        println!("  again: target/release/samyama-sim --seed {} --trace seed.trace", report.seed);
+    if !report.violations.is_empty() {
+        println!("  reproduce: target/release/samyama-sim --seed {} --trace seed.trace", report.seed);
     }
 }
 
@@ -113,48 +113,44 @@ fn first_difference(left: &[u8], other: &[u8]) -> Option<String> {
             line.map_or("(end)".into(), |line| String::from_utf8_lossy(line).into_owned())
         };
         if a != b {
-            return Some(format!(
-                "line {number}: after {before:?} once {:?} and once {:?}",
-                text(a),
-                text(b)
-            ));
+            return Some(format!("line {number}: after {before:?} {:?} versus {:?}", text(a), text(b)));
         }
         before = text(a);
     }
 }
 
-/// Runs many seeds, and some of them twice to compare the traces. Returns whether nothing was found.
+/// Runs many seeds, and some of them twice to compare the traces. Returns whether all passed.
 fn campaign(arguments: &Arguments) -> bool {
-    let began = Instant::now();
+    let started = Instant::now();
     let next = AtomicU64::new(arguments.first);
-    let sum = Mutex::new((Total::default(), 0_u64));
+    let sum = Mutex::new((Summary::default(), 0_u64));
     std::thread::scope(|scope| {
         for _ in 0..arguments.threads {
             scope.spawn(|| {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
                     let is_done = match arguments.limit {
-                        Some(limit) => began.elapsed() > limit,
+                        Some(limit) => started.elapsed() > limit,
                         None => seed >= arguments.first + arguments.seeds,
                     };
                     if is_done {
                         return;
                     }
-                    let is_twice = arguments.replay > 0 && seed.is_multiple_of(arguments.replay);
-                    let options = Options { defect: None, is_traced: is_twice };
+                    let is_replayed = arguments.replay > 0 && seed.is_multiple_of(arguments.replay);
+                    let options = Options { defect: None, is_traced: is_replayed };
                     let mut report = run_seed(seed, options);
-                    if is_twice {
-                        let again = run_seed(seed, options);
-                        if let Some(difference) = first_difference(&report.trace, &again.trace) {
-                            report.findings.push(format!("two runs of it differ: {difference}"));
+                    if is_replayed {
+                        let replay = run_seed(seed, options);
+                        if let Some(difference) = first_difference(&report.trace, &replay.trace) {
+                            report.violations.push(format!("nondeterministic run: {difference}"));
                         }
                     }
-                    add_report(&sum, &report, is_twice, began);
+                    add_report(&sum, &report, is_replayed, started);
                 }
             });
         }
     });
-    let (total, broken) = match sum.into_inner() {
+    let (total, failed) = match sum.into_inner() {
         Ok(sum) => sum,
         Err(poisoned) => poisoned.into_inner(),
     };
@@ -162,39 +158,36 @@ fn campaign(arguments: &Arguments) -> bool {
         eprintln!();
     }
     print!("{total}");
-    println!("{:.0} s of wall-clock time", began.elapsed().as_secs_f64());
-    if total.void > 0 {
-        println!("void seeds prove nothing: the setup must be drawn so that there are none");
+    println!("{:.0} s of wall-clock time", started.elapsed().as_secs_f64());
+    if total.vacuous > 0 {
+        println!("vacuous seeds test nothing: adjust the setup generator");
     }
-    println!(
-        "{}",
-        if broken == 0 { "no invariant broken".into() } else { format!("{broken} seeds found something") }
-    );
-    broken == 0 && total.void == 0
+    println!("{}", if failed == 0 { "no violations".into() } else { format!("{failed} seeds failed") });
+    failed == 0 && total.vacuous == 0
 }
 
-fn add_report(sum: &Mutex<(Total, u64)>, report: &Report, is_twice: bool, began: Instant) {
+fn add_report(sum: &Mutex<(Summary, u64)>, report: &Report, is_replayed: bool, started: Instant) {
     let mut sum = match sum.lock() {
         Ok(sum) => sum,
         Err(poisoned) => poisoned.into_inner(),
     };
     sum.0.add(report);
-    sum.0.replayed += u64::from(is_twice);
-    if report.is_void() {
-        println!("seed {} was void", report.seed);
+    sum.0.replayed += u64::from(is_replayed);
+    if report.is_vacuous() {
+        println!("seed {} was vacuous", report.seed);
     }
-    if !report.findings.is_empty() {
+    if !report.violations.is_empty() {
         sum.1 += 1;
-        check_scenario(report);
+        print_violations(report);
     }
     if !io::stderr().is_terminal() {
         return;
     }
     let virtual_minutes = sum.0.elapsed.as_secs_f64() / 60.0;
     eprint!(
-        "\r{} seeds, {virtual_minutes:.1} virtual minutes in {:.0} s, {} found something ",
+        "\r{} seeds, {virtual_minutes:.1} virtual minutes in {:.0} s, {} failed ",
         sum.0.seeds,
-        began.elapsed().as_secs_f64(),
+        started.elapsed().as_secs_f64(),
         sum.1
     );
     drop(io::stderr().flush());

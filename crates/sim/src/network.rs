@@ -1,9 +1,9 @@
-//! Simulates the network between the nodes. It delays, drops, duplicates and reorders messages, and cuts
-//! links.
+//! Simulates the network between the nodes. It delays, drops, duplicates and reorders messages, and
+//! partitions nodes.
 //!
 //! Each direction of each link has a [`LinkQuality`] of its own. A request and its response travel
-//! separately, so the response can be lost after the request was done. In half of the runs, the requests of
-//! one connection are handled in order, as in production. In the other half any message may overtake any
+//! separately, so the response can be lost after the request was executed. In half of the runs, the requests
+//! of one connection are handled in order, as in production. In the other half any message may overtake any
 //! other. That is harsher than TCP, and Raft must tolerate it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,10 +44,10 @@ struct OrderedConnection {
     last_arrival: Instant,
 }
 
-/// A request on its way to a member.
+/// An in-flight request.
 struct SentRequest {
     from: MemberId,
-    asked: GroupRequest,
+    request: GroupRequest,
     reply: CallReply,
 }
 
@@ -55,12 +55,13 @@ struct SentRequest {
 struct NetworkState {
     /// The newest process of each node.
     endpoints: BTreeMap<MemberId, Endpoint>,
-    /// The directions that faults have cut.
+    /// The directed links blocked by faults.
     blocked: BTreeSet<(MemberId, MemberId)>,
     /// Link directions degraded by a fault.
     degraded_links: BTreeMap<(MemberId, MemberId), LinkQuality>,
-    /// Whether a direction is open after the phase with faults. These entries override `blocked` and `degraded_links`.
-    settled: BTreeMap<(MemberId, MemberId), bool>,
+    /// Whether a direction is open after the fault phase. These entries override `blocked` and
+    /// `degraded_links`.
+    overrides: BTreeMap<(MemberId, MemberId), bool>,
     connections: BTreeMap<(MemberId, MemberId, Channel), OrderedConnection>,
 }
 
@@ -74,27 +75,27 @@ pub struct Network {
     /// The group whose log the oracle checks.
     checked: GroupId,
     /// Whether voters overstate their lease promises.
-    exaggerates: bool,
+    overstates_leases: bool,
     state: Mutex<NetworkState>,
 }
 
 impl Network {
     pub fn new(world: Arc<World>, oracle: Arc<Oracle>, setup: &Setup) -> Arc<Network> {
         let Setup { link_quality: default_quality, is_ordered, group: checked, .. } = *setup;
-        let exaggerates = setup.defect == Some(Defect::UnkeptPromises);
+        let overstates_leases = setup.defect == Some(Defect::OverstatedLeases);
         Arc::new(Network {
             world,
             oracle,
             default_quality,
             is_ordered,
             checked,
-            exaggerates,
+            overstates_leases,
             state: Mutex::default(),
         })
     }
 
     /// Connects a new process of a node, which handles requests from now on.
-    pub fn enter(&self, process: &Arc<SimProcess>, peer_handler: PeerHandler) {
+    pub fn register(&self, process: &Arc<SimProcess>, peer_handler: PeerHandler) {
         self.state
             .lock()
             .endpoints
@@ -123,14 +124,14 @@ impl Network {
         self.state.lock().degraded_links.insert((from, to), link_quality);
     }
 
-    /// Connects these nodes with each other without loss, and cuts them off from all others. Faults that have
-    /// not ended yet do not change that.
-    pub fn settle(&self, together: &[MemberId], all: &[MemberId]) {
+    /// Gives these nodes lossless links to each other and isolates them from the rest, overriding any active
+    /// faults.
+    pub fn heal_links(&self, connected: &[MemberId], all: &[MemberId]) {
         let mut state = self.state.lock();
         for from in all {
             for to in all {
-                let is_open = together.contains(from) == together.contains(to);
-                state.settled.insert((*from, *to), is_open);
+                let is_open = connected.contains(from) == connected.contains(to);
+                state.overrides.insert((*from, *to), is_open);
             }
         }
     }
@@ -141,23 +142,23 @@ impl Network {
 
     fn link_quality(&self, from: MemberId, to: MemberId) -> LinkQuality {
         let state = self.state.lock();
-        if state.settled.contains_key(&(from, to)) {
+        if state.overrides.contains_key(&(from, to)) {
             return LinkQuality { loss: 0.0, duplication: 0.0, ..self.default_quality };
         }
         state.degraded_links.get(&(from, to)).copied().unwrap_or(self.default_quality)
     }
 
-    pub fn is_cut(&self, from: MemberId, to: MemberId) -> bool {
+    pub fn is_blocked(&self, from: MemberId, to: MemberId) -> bool {
         let state = self.state.lock();
-        let is_open = state.settled.get(&(from, to)).copied();
+        let is_open = state.overrides.get(&(from, to)).copied();
         is_open.map_or_else(|| state.blocked.contains(&(from, to)), |is_open| !is_open)
     }
 
     /// Returns the time that a message takes, or None if it is lost.
     fn transit_time(&self, from: MemberId, to: MemberId, link_quality: LinkQuality) -> Option<Duration> {
         let delay = self.world.delay(link_quality.delay);
-        if self.is_cut(from, to) {
-            self.world.count("messages stopped by a cut");
+        if self.is_blocked(from, to) {
+            self.world.count("messages blocked by a partition");
             return None;
         }
         if self.world.chance(link_quality.loss) {
@@ -167,35 +168,38 @@ impl Network {
         Some(delay)
     }
 
-    /// Sends a request, and perhaps a second copy of it.
+    /// Sends a request, and possibly a duplicate.
     fn send(
         self: &Arc<Self>,
         from: &Arc<SimProcess>,
         to: MemberId,
         channel: Channel,
-        asked: GroupRequest,
+        request: GroupRequest,
         reply: CallReply,
     ) {
-        if from.is_over() {
+        if from.is_terminating() {
             return;
         }
         let link_quality = self.link_quality(from.node, to);
-        self.world.note(|| format!("net {}->{to} {channel:?} {}", from.node, describe_request(&asked.bytes)));
-        let Some(delay) = self.transit_time(from.node, to, link_quality) else { return self.lose(reply) };
+        self.world
+            .trace(|| format!("net {}->{to} {channel:?} {}", from.node, describe_request(&request.bytes)));
+        let Some(delay) = self.transit_time(from.node, to, link_quality) else {
+            return self.drop_request(reply);
+        };
         if self.world.chance(link_quality.duplication) {
             self.world.count("messages duplicated");
-            let (unheard, _) = oneshot::channel();
+            let (ignored, _) = oneshot::channel();
             let late = delay + self.world.delay(link_quality.delay * 4);
-            let second = SentRequest { from: from.node, asked: asked.clone(), reply: unheard };
+            let second = SentRequest { from: from.node, request: request.clone(), reply: ignored };
             self.deliver_later(to, channel, second, late);
         }
-        self.deliver_later(to, channel, SentRequest { from: from.node, asked, reply }, delay);
+        self.deliver_later(to, channel, SentRequest { from: from.node, request, reply }, delay);
     }
 
     /// Drops a request. The sender waits until its own timeout, or until the connection breaks.
-    fn lose(&self, reply: CallReply) {
-        let breaks = self.world.chance(0.3);
-        let after = self.world.delay(Duration::from_millis(if breaks { 30 } else { 3_000 }));
+    fn drop_request(&self, reply: CallReply) {
+        let disconnects = self.world.chance(0.3);
+        let after = self.world.delay(Duration::from_millis(if disconnects { 30 } else { 3_000 }));
         drop(self.world.spawn(async move {
             sleep(after).await;
             drop(reply.send(Err(CallError::Broken("the connection broke".into()))));
@@ -219,9 +223,9 @@ impl Network {
 
     /// Delivers a request to the node.
     fn deliver(self: &Arc<Self>, to: MemberId, channel: Channel, sent: SentRequest) {
-        if self.is_cut(sent.from, to) {
-            self.world.count("messages stopped by a cut");
-            return self.lose(sent.reply);
+        if self.is_blocked(sent.from, to) {
+            self.world.count("messages blocked by a partition");
+            return self.drop_request(sent.reply);
         }
         let endpoint = self
             .state
@@ -229,7 +233,7 @@ impl Network {
             .endpoints
             .get(&to)
             .map(|s| (Arc::clone(&s.process), Arc::clone(&s.peer_handler)));
-        let Some((process, peer_handler)) = endpoint.filter(|(process, _)| !process.is_over()) else {
+        let Some((process, peer_handler)) = endpoint.filter(|(process, _)| !process.is_terminating()) else {
             drop(sent.reply.send(Err(CallError::Unreachable("refused".into()))));
             return;
         };
@@ -239,30 +243,30 @@ impl Network {
             drop(requests.send(sent));
             return;
         }
-        let (network, there) = (Arc::clone(self), Arc::clone(&process));
-        process.adopt(Box::pin(async move {
-            network.serve(&there, &peer_handler, sent).await;
+        let (network, remote) = (Arc::clone(self), Arc::clone(&process));
+        process.spawn(Box::pin(async move {
+            network.serve(&remote, &peer_handler, sent).await;
         }));
     }
 
-    /// Has a node handle a request.
+    /// Handles a request on a node.
     async fn serve(
         self: &Arc<Self>,
         process: &Arc<SimProcess>,
         peer_handler: &PeerHandler,
         arrived: SentRequest,
     ) {
-        let SentRequest { from, asked, reply } = arrived;
+        let SentRequest { from, request, reply } = arrived;
         // Only the group whose log is checked counts.
-        let promise = promise_asked_for(&asked.bytes).filter(|_| asked.group == self.checked);
-        let mut answer = peer_handler(from, asked.group, asked.bytes).await;
-        if self.exaggerates {
-            answer = exaggerated(answer);
+        let requested = requested_vote(&request.bytes).filter(|_| request.group == self.checked);
+        let mut response = peer_handler(from, request.group, request.bytes).await;
+        if self.overstates_leases {
+            response = overstate_lease(response);
         }
-        if let Some(vote) = promise.filter(|_| is_promise(&answer) && !process.is_over()) {
-            self.oracle.observe(&Event::Promised { node: process.node, vote });
+        if let Some(vote) = requested.filter(|_| accepts_vote(&response) && !process.is_terminating()) {
+            self.oracle.observe(&Event::VoteAccepted { node: process.node, vote });
         }
-        self.answer(process, from, answer, reply);
+        self.respond(process, from, response, reply);
     }
 
     /// Returns the connection to this process of a node. Opens it if there is none.
@@ -286,38 +290,40 @@ impl Network {
             last_arrival: now(),
         };
         self.state.lock().connections.insert(key, connection);
-        let (network, there, peer_handler) =
+        let (network, remote, peer_handler) =
             (Arc::clone(self), Arc::clone(process), Arc::clone(peer_handler));
-        process.adopt(Box::pin(async move {
+        process.spawn(Box::pin(async move {
             while let Some(arrived) = arrived.recv().await {
-                network.serve(&there, &peer_handler, arrived).await;
+                network.serve(&remote, &peer_handler, arrived).await;
             }
         }));
         requests
     }
 
     /// Sends a response.
-    fn answer(self: &Arc<Self>, from: &Arc<SimProcess>, to: MemberId, answer: Bytes, reply: CallReply) {
-        if from.is_over() {
+    fn respond(self: &Arc<Self>, from: &Arc<SimProcess>, to: MemberId, response: Bytes, reply: CallReply) {
+        if from.is_terminating() {
             return;
         }
         let link_quality = self.link_quality(from.node, to);
-        self.world.note(|| format!("net {}->{to} answers {}", from.node, describe_response(&answer)));
-        let Some(delay) = self.transit_time(from.node, to, link_quality) else { return self.lose(reply) };
+        self.world.trace(|| format!("net {}->{to} response {}", from.node, describe_response(&response)));
+        let Some(delay) = self.transit_time(from.node, to, link_quality) else {
+            return self.drop_request(reply);
+        };
         let (network, from) = (Arc::clone(self), from.node);
         drop(self.world.spawn(async move {
             sleep(delay).await;
-            if network.is_cut(from, to) {
-                network.world.count("messages stopped by a cut");
-                return network.lose(reply);
+            if network.is_blocked(from, to) {
+                network.world.count("messages blocked by a partition");
+                return network.drop_request(reply);
             }
-            drop(reply.send(Ok(answer)));
+            drop(reply.send(Ok(response)));
         }));
     }
 }
 
 /// Returns the vote that a request asks its receiver to accept.
-fn promise_asked_for(request: &Bytes) -> Option<Vote> {
+fn requested_vote(request: &Bytes) -> Option<Vote> {
     match Request::decode(request.clone()) {
         Ok(Request::Vote { vote, .. } | Request::Append { vote, .. }) => Some(vote),
         _ => None,
@@ -325,22 +331,22 @@ fn promise_asked_for(request: &Bytes) -> Option<Vote> {
 }
 
 /// Returns whether the receiver has accepted the vote. Its vote must never regress below it.
-fn is_promise(answer: &Bytes) -> bool {
+fn accepts_vote(response: &Bytes) -> bool {
     matches!(
-        Response::decode(answer.clone()),
+        Response::decode(response.clone()),
         Ok(Response::Vote { granted: true, .. }
             | Response::AppendSuccess { .. }
             | Response::AppendPartial(_))
     )
 }
 
-/// Makes the promise in a response ten times as long.
-fn exaggerated(answer: Bytes) -> Bytes {
-    match Response::decode(answer.clone()) {
+/// Multiplies the lease duration in a response by ten.
+fn overstate_lease(response: Bytes) -> Bytes {
+    match Response::decode(response.clone()) {
         Ok(Response::AppendSuccess { promise_ms }) => {
             Response::AppendSuccess { promise_ms: 10 * promise_ms }.encode()
         }
-        _ => answer,
+        _ => response,
     }
 }
 
@@ -362,11 +368,12 @@ fn describe_request(request: &Bytes) -> String {
     }
 }
 
-fn describe_response(answer: &Bytes) -> String {
-    Response::decode(answer.clone()).map_or_else(|error| format!("unreadable: {error}"), |a| format!("{a:?}"))
+fn describe_response(response: &Bytes) -> String {
+    Response::decode(response.clone())
+        .map_or_else(|error| format!("unreadable: {error}"), |a| format!("{a:?}"))
 }
 
-/// The network as one process of a node uses it.
+/// The transport of one simulated process.
 pub struct SimTransport {
     pub network: Arc<Network>,
     pub process: Arc<SimProcess>,
@@ -374,11 +381,11 @@ pub struct SimTransport {
 
 impl Transport for SimTransport {
     fn call(&self, to: MemberId, channel: Channel, request: GroupRequest, ttl: Duration) -> CallFuture {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.network.send(&self.process, to, channel, request, reply);
         Box::pin(async move {
-            match SimRuntime::timeout(ttl, answer).await {
-                Ok(Ok(answer)) => answer,
+            match SimRuntime::timeout(ttl, response).await {
+                Ok(Ok(response)) => response,
                 Ok(Err(_)) => Err(CallError::Broken("the connection ended".into())),
                 Err(_) => Err(CallError::Timeout),
             }

@@ -19,8 +19,8 @@ impl Oracle {
 
     pub fn observe(&self, event: &Event) {
         for invariant in self.invariants.lock().iter_mut() {
-            if let Err(what) = invariant.observe(event) {
-                self.world.find(format!("{}: {what}", invariant.name()));
+            if let Err(message) = invariant.observe(event) {
+                self.world.report_violation(format!("{}: {message}", invariant.name()));
             }
         }
     }

@@ -1,7 +1,7 @@
 //! The statements that simulated clients send. The Python front end compiled their plans from the queries in
 //! `plans`.
 //!
-//! `tests/unit/plan_format/test_simulation_plans.py` compiles the texts again and compares. With `--update` it
+//! `tests/unit/plan_format/test_simulation_plans.py` recompiles the queries and compares. With `--update` it
 //! writes the plans.
 
 use std::sync::Arc;
@@ -35,20 +35,20 @@ plans! {
     bulks
     claim
     compare_and_set
-    count_up
+    increment
     counters
     create_constraint
     create_index
     drop_constraint
     drop_index
-    fail_half_way
+    fail_midway
     get
-    junk
+    aborted_rows
     large
     move_money
-    one_key
+    unique_register_key
     open_accounts
-    paid
+    payments
     pay
     put
     registers
@@ -67,7 +67,7 @@ pub fn keyed_statement(
     plan: &Arc<Plan>,
     parameters: &[(&str, Value)],
     keys: TransactionKeys,
-    takes_key: bool,
+    claims_key: bool,
 ) -> (Arc<Statement>, CancelFlag) {
     let mut named = Map::new();
     for (name, value) in parameters {
@@ -89,7 +89,7 @@ pub fn keyed_statement(
         resources: Arc::default(),
         security: SecurityContext::default(),
         keys,
-        takes_key,
+        claims_key,
         digest: 0,
         waits: CompletedWaits::default(),
         origin: None,

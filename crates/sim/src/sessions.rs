@@ -29,10 +29,10 @@ pub struct Done {
 /// The outcome of one attempt on one node.
 pub type Attempt = Result<Done, AttemptError<ClientOutcome>>;
 
-/// The response that a client gets in the end.
+/// The final response to a client.
 pub type ClientReply = Result<Done, SubmitError<ClientOutcome>>;
 
-fn check_leads(running: &Running) -> Result<(), AttemptError<ClientOutcome>> {
+fn check_leader(running: &Running) -> Result<(), AttemptError<ClientOutcome>> {
     if running.member.current_leader() == Some(running.process.node) {
         Ok(())
     } else {
@@ -41,23 +41,23 @@ fn check_leads(running: &Running) -> Result<(), AttemptError<ClientOutcome>> {
 }
 
 /// Runs an auto-commit write in the writer of this node, as a session does.
-pub async fn write_here(running: Running, statement: Arc<Statement>) -> Attempt {
-    check_leads(&running)?;
+pub async fn run_write(running: Running, statement: Arc<Statement>) -> Attempt {
+    check_leader(&running)?;
     match run_job(&running, JobKind::Write { statement }).await? {
-        Completion::Duplicate(applied) => repeated(&running, &applied),
-        Completion::Executed(stored_results) => {
-            let mut index = stored_results.index;
-            if !stored_results.proven {
+        Completion::Duplicate(applied) => replay_result(&running, &applied),
+        Completion::Executed(response) => {
+            let mut index = response.index;
+            if !response.is_leader_confirmed {
                 // Nothing was written. The result or the error is valid if this node still leads.
-                match running.gate.read_index(READ_TIMEOUT).await {
-                    Ok(point) if running.replica.is_led_by(stored_results.leader) => index = point,
+                match running.read_indexes.read_index(READ_TIMEOUT).await {
+                    Ok(read_index) if running.replica.is_led_by(response.leader) => index = read_index,
                     Ok(_) => return Err(AttemptError::NotDone),
-                    Err(_) => return Err(AttemptError::Failed(ClientOutcome::Never)),
+                    Err(_) => return Err(AttemptError::Failed(ClientOutcome::Aborted)),
                 }
             }
-            match stored_results.outcome {
+            match response.outcome {
                 Ok(result) => Ok(Done { rows: result.rows.iter().flat_map(Batch::to_rows).collect(), index }),
-                Err(_) => Err(AttemptError::Failed(ClientOutcome::Never)),
+                Err(_) => Err(AttemptError::Failed(ClientOutcome::Aborted)),
             }
         }
     }
@@ -68,86 +68,86 @@ async fn run_job(running: &Running, job: JobKind) -> Result<Completion, AttemptE
         AttemptError::NotDone => AttemptError::NotDone,
         AttemptError::Unknown => AttemptError::Unknown,
         AttemptError::StaleKey => AttemptError::StaleKey,
-        AttemptError::Failed(_) | AttemptError::Final(_) => AttemptError::Failed(ClientOutcome::Never),
+        AttemptError::Failed(_) | AttemptError::Final(_) => AttemptError::Failed(ClientOutcome::Aborted),
     })
 }
 
-/// Returns the first response to a write that was done before under the same key.
-fn repeated(running: &Running, applied: &AppliedTransaction) -> Attempt {
+/// Replays the stored result of an earlier write with the same key.
+fn replay_result(running: &Running, applied: &AppliedTransaction) -> Attempt {
     let world = &running.process.world;
     if applied.is_abandoned {
-        return Err(AttemptError::Failed(ClientOutcome::Never));
+        return Err(AttemptError::Failed(ClientOutcome::Aborted));
     }
     world.count("stored results replayed");
-    let Some(answered) = samyama_replica::stored_results::read(&applied.stored_results)
+    let Some(stored) = samyama_replica::stored_results::read(&applied.stored_results)
         .and_then(|mut stored_results| stored_results.pop())
     else {
-        world.find("could not decode the result stored under a key");
-        return Err(AttemptError::Failed(ClientOutcome::Never));
+        world.report_violation("could not decode the result stored under a key");
+        return Err(AttemptError::Failed(ClientOutcome::Aborted));
     };
-    let rows = answered.rows.iter().flat_map(Batch::to_rows).collect();
+    let rows = stored.rows.iter().flat_map(Batch::to_rows).collect();
     Ok(Done { rows, index: applied.index })
 }
 
-/// Runs an explicit transaction in the writer of this node, as a session does. With `rolls_back` it is rolled
+/// Runs an explicit transaction in the writer of this node, as a session does. With `rollback` it is rolled
 /// back.
-pub async fn pay_here(
+pub async fn run_transaction(
     running: Running,
     steps: Vec<Arc<Statement>>,
-    rolls_back: bool,
+    rollback: bool,
     forward: Option<ForwardKey>,
 ) -> Attempt {
-    check_leads(&running)?;
+    check_leader(&running)?;
     let world = Arc::clone(&running.process.world);
     let mut held = HeldTransaction::new(None, running.writer.clone());
     for (number, statement) in steps.into_iter().enumerate() {
         match run_job(&running, JobKind::Step { statement, transaction: held.take() }).await {
-            Ok(Completion::Executed(stored_results)) if stored_results.outcome.is_ok() => {
-                held = HeldTransaction::new(stored_results.transaction, running.writer.clone());
+            Ok(Completion::Executed(response)) if response.outcome.is_ok() => {
+                held = HeldTransaction::new(response.transaction, running.writer.clone());
             }
             Err(AttemptError::NotDone) if number == 0 => return Err(AttemptError::NotDone),
-            _ => return Err(AttemptError::Failed(ClientOutcome::Never)),
+            _ => return Err(AttemptError::Failed(ClientOutcome::Aborted)),
         }
         sleep(world.delay(Duration::from_millis(3))).await;
     }
     let Some(transaction) = held.take() else {
-        world.find("a statement of a transaction succeeded and the transaction is gone");
-        return Err(AttemptError::Failed(ClientOutcome::Never));
+        world.report_violation("a statement of a transaction succeeded and the transaction is gone");
+        return Err(AttemptError::Failed(ClientOutcome::Aborted));
     };
-    if rolls_back {
+    if rollback {
         drop(HeldTransaction::new(Some(transaction), running.writer.clone()));
-        return Err(AttemptError::Failed(ClientOutcome::Never));
+        return Err(AttemptError::Failed(ClientOutcome::Aborted));
     }
     match run_job(&running, JobKind::Commit { transaction, forward }).await? {
-        Completion::Executed(stored_results) => Ok(Done { rows: Vec::new(), index: stored_results.index }),
-        Completion::Duplicate(applied) => repeated(&running, &applied),
+        Completion::Executed(response) => Ok(Done { rows: Vec::new(), index: response.index }),
+        Completion::Duplicate(applied) => replay_result(&running, &applied),
     }
 }
 
-/// Makes a linearizable read on this node, as a session does. With `may_lease` it relies on the lease of the leader, if
-/// there is one. Returns None if the read is not possible in time.
-pub async fn read_here(
+/// Runs a linearizable read on this node, as a session does. With `may_lease` it relies on the lease of the
+/// leader, if there is one. Returns None if the read times out.
+pub async fn linearizable_read(
     running: Running,
     statement: Arc<Statement>,
     may_lease: bool,
 ) -> Option<(Rows, LogIndex)> {
-    let leased = if may_lease { running.member.leased_index() } else { None };
-    let point = match leased {
-        Some(point) => {
-            running.process.world.count("reads on a lease");
-            point
+    let leased = if may_lease { running.member.lease_read_index() } else { None };
+    let read_index = match leased {
+        Some(read_index) => {
+            running.process.world.count("lease reads");
+            read_index
         }
-        None => running.gate.read_index(READ_TIMEOUT).await.ok()?,
+        None => running.read_indexes.read_index(READ_TIMEOUT).await.ok()?,
     };
-    if !running.replica.wait_for(point, READ_TIMEOUT).await {
+    if !running.replica.wait_for(read_index, READ_TIMEOUT).await {
         return None;
     }
     let index = running.replica.published().index;
-    Some((rows_of(&statement, &running)?, index))
+    Some((read_rows(&statement, &running)?, index))
 }
 
 /// Returns the rows of a read on the published view.
-pub fn rows_of(statement: &Statement, running: &Running) -> Option<Rows> {
+pub fn read_rows(statement: &Statement, running: &Running) -> Option<Rows> {
     let view = running.replica.published().view.clone();
     if view.is_outline() {
         // The node is loading a snapshot. A session would wait.
@@ -161,7 +161,7 @@ pub fn rows_of(statement: &Statement, running: &Running) -> Option<Rows> {
     match read {
         Ok(_) => Some(rows),
         Err(error) => {
-            running.process.world.find(format!("a read failed: {error}"));
+            running.process.world.report_violation(format!("a read failed: {error}"));
             None
         }
     }

@@ -1,4 +1,4 @@
-//! The shared state of a run: the random numbers, the trace, the counters and the findings.
+//! The shared state of a run: the random numbers, the trace, the counters and the violations.
 //!
 //! Each run is single-threaded, so the seed alone decides the order in which numbers are drawn. Nothing here
 //! may depend on an address, a hash or the machine's clock.
@@ -18,7 +18,7 @@ use rand::{RngExt, SeedableRng};
 use crate::panics;
 
 /// Makes the random numbers of the world differ from those of the runtime, which has the same seed.
-const OWN_STREAM: u64 = 0x5EED_0F5A_3A9A_0001;
+const SEED_SALT: u64 = 0x5EED_0F5A_3A9A_0001;
 
 /// The shared state of one run.
 pub struct World {
@@ -28,8 +28,7 @@ pub struct World {
     trace: Option<Mutex<Vec<String>>>,
     /// Event counts by name.
     counts: Mutex<BTreeMap<&'static str, u64>>,
-    /// The problems that were found.
-    findings: Mutex<Vec<String>>,
+    violations: Mutex<Vec<String>>,
     teardowns: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
 }
 
@@ -37,15 +36,15 @@ impl World {
     pub fn new(seed: u64, is_traced: bool) -> Arc<World> {
         Arc::new(World {
             seed,
-            random: Mutex::new(SmallRng::seed_from_u64(seed ^ OWN_STREAM)),
+            random: Mutex::new(SmallRng::seed_from_u64(seed ^ SEED_SALT)),
             trace: is_traced.then(Mutex::default),
             counts: Mutex::default(),
-            findings: Mutex::default(),
+            violations: Mutex::default(),
             teardowns: Mutex::default(),
         })
     }
 
-    /// Registers work for the end of the run. It breaks cycles of references, which would keep the run in memory.
+    /// Registers a teardown hook, to break reference cycles that would leak the run.
     pub fn on_teardown(&self, teardown: impl FnOnce() + Send + 'static) {
         self.teardowns.lock().push(Box::new(teardown));
     }
@@ -59,44 +58,43 @@ impl World {
         probability > 0.0 && self.random.lock().random::<f64>() < probability
     }
 
-    /// Draws an integer in `low..=high`.
-    pub fn between(&self, low: u64, high: u64) -> u64 {
+    /// Returns a random integer in `low..=high`.
+    pub fn random_range(&self, low: u64, high: u64) -> u64 {
         self.random.lock().random_range(low..=high.max(low))
     }
 
-    pub fn pick<'a, T>(&self, among: &'a [T]) -> Option<&'a T> {
-        if among.is_empty() {
+    pub fn pick<'a, T>(&self, candidates: &'a [T]) -> Option<&'a T> {
+        if candidates.is_empty() {
             return None;
         }
-        among.get(self.between(0, among.len() as u64 - 1) as usize)
+        candidates.get(self.random_range(0, candidates.len() as u64 - 1) as usize)
     }
 
-    pub fn bits(&self) -> u64 {
+    pub fn random_u64(&self) -> u64 {
         self.random.lock().random()
     }
 
-    /// Draws a time from an exponential distribution: many are short, a few are long. None is longer than
-    /// twenty times the mean.
+    /// Returns an exponentially distributed delay, capped at twenty times the mean.
     pub fn delay(&self, mean: Duration) -> Duration {
         let uniform: f64 = self.random.lock().random();
         let nanos = mean.as_nanos() as f64 * (-(1.0 - uniform).ln()).min(20.0);
         Duration::from_nanos(nanos as u64)
     }
 
-    /// Runs a task that belongs to no node. A panic of it is a finding.
+    /// Spawns a task that belongs to no node. A panic in it is a violation.
     pub fn spawn(self: &Arc<Self>, work: impl Future<Output = ()> + Send + 'static) -> SimJoinHandle<()> {
         let world = Arc::clone(self);
         SimRuntime::spawn(async move {
             if let Err(payload) = AssertUnwindSafe(work).catch_unwind().await {
-                world.find(format!("the simulator panicked: {}", panics::describe(&*payload)));
+                world.report_violation(format!("the simulator panicked: {}", panics::describe(&*payload)));
             }
         })
     }
 
     /// Adds a line to the trace. `line` is called only if the run is traced.
-    pub fn note(&self, line: impl FnOnce() -> String) {
+    pub fn trace(&self, line: impl FnOnce() -> String) {
         if let Some(trace) = &self.trace {
-            let line = format!("{} {}", Stamp, line());
+            let line = format!("{} {}", Timestamp, line());
             trace.lock().push(line);
         }
     }
@@ -118,25 +116,25 @@ impl World {
     }
 
     /// Reports a violation, which ends the run.
-    pub fn find(&self, what: impl Into<String>) {
-        let what = format!("{Stamp} {}", what.into());
-        self.note(|| format!("BROKEN {what}"));
-        self.findings.lock().push(what);
+    pub fn report_violation(&self, what: impl Into<String>) {
+        let what = format!("{Timestamp} {}", what.into());
+        self.trace(|| format!("VIOLATION {what}"));
+        self.violations.lock().push(what);
     }
 
-    pub fn has_findings(&self) -> bool {
-        !self.findings.lock().is_empty()
+    pub fn has_violations(&self) -> bool {
+        !self.violations.lock().is_empty()
     }
 
-    pub fn findings(&self) -> Vec<String> {
-        self.findings.lock().clone()
+    pub fn violations(&self) -> Vec<String> {
+        self.violations.lock().clone()
     }
 }
 
-/// Writes the virtual time, in the form that traces use.
-pub struct Stamp;
+/// Formats the virtual time for traces.
+pub struct Timestamp;
 
-impl std::fmt::Display for Stamp {
+impl std::fmt::Display for Timestamp {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let elapsed = SimInstant::try_now().map(SimInstant::elapsed_since_start).unwrap_or_default();
         write!(f, "{:>4}.{:06}", elapsed.as_secs(), elapsed.subsec_micros())

@@ -7,93 +7,94 @@ use samyama_sim::setup::Defect;
 
 const SEEDS_MAX: u64 = 100;
 
-/// Parts of the messages for something that was acknowledged before it was on a disk.
+/// Substrings of the violations caused by acknowledging data before it is durable.
 const NOT_DURABLE: [&str; 4] =
-    ["durable on a majority", "votes never go back", "does not start", "would not start"];
+    ["durable on a majority", "votes never regress", "failed to start", "would not start"];
 
-/// Parts of the messages for a write that was done twice, or was done although it was reported as failed.
-const DONE_TWICE_OR_DENIED: [&str; 9] = [
+/// Substrings of the violations caused by a write that is applied twice, or applied but reported as failed.
+const NOT_EXACTLY_ONCE: [&str; 9] = [
     " times",
-    "certainly failed",
+    "definitely failed",
     "a reader saw a write twice",
     "both returned",
-    "increments are certain",
+    "increments were acknowledged",
     "is not linearizable",
     "partially applied",
     "was acknowledged and has",
     "balances",
 ];
 
-/// Runs seeds until one has a finding that contains one of the `expected` strings. Other findings do not end
+/// Runs seeds until one has a violation that contains one of the `expected` strings. Other violations do not end
 /// the search: a defect has many symptoms, and any change to the timing of the cluster changes which one a
 /// seed shows first.
-fn assert_found(defect: Defect, expected: &[&str]) {
-    assert_found_from(1, defect, expected);
+fn assert_detected(defect: Defect, expected: &[&str]) {
+    assert_detected_from(1, defect, expected);
 }
 
 /// Begins with a seed that is known to show a rare defect. If the timing has changed, the search only takes longer.
-fn assert_found_from(first_seed: u64, defect: Defect, expected: &[&str]) {
+fn assert_detected_from(first_seed: u64, defect: Defect, expected: &[&str]) {
     let options = Options { defect: Some(defect), is_traced: false };
     let mut others = Vec::new();
     for seed in first_seed..first_seed + SEEDS_MAX {
-        let findings = run_seed(seed, options).findings;
-        if let Some(found) = findings.iter().find(|found| expected.iter().any(|what| found.contains(what))) {
+        let violations = run_seed(seed, options).violations;
+        if let Some(found) = violations.iter().find(|found| expected.iter().any(|name| found.contains(name)))
+        {
             return println!("{defect:?}: seed {seed}: {found}");
         }
-        others.extend(findings.into_iter().next());
+        others.extend(violations.into_iter().next());
     }
     panic!("{SEEDS_MAX} seeds did not find {defect:?} as one of {expected:?}. They found: {others:#?}");
 }
 
 #[test]
-fn a_disk_that_lies_about_syncing_is_found() {
-    assert_found(Defect::LyingDisk(200), &NOT_DURABLE);
+fn dropped_syncs_are_detected() {
+    assert_detected(Defect::DroppedSyncs(200), &NOT_DURABLE);
 }
 
 #[test]
-fn a_vote_that_is_not_synced_is_found() {
-    assert_found(Defect::UnsyncedVotes, &["votes never go back"]);
+fn an_unsynced_vote_is_detected() {
+    assert_detected(Defect::UnsyncedVotes, &["votes never regress"]);
 }
 
 #[test]
-fn acknowledging_before_syncing_is_found() {
-    assert_found(Defect::NoSync, &NOT_DURABLE);
+fn acknowledging_before_syncing_is_detected() {
+    assert_detected(Defect::NoSync, &NOT_DURABLE);
 }
 
 #[test]
-fn an_entry_that_one_node_does_not_apply_is_found() {
-    assert_found(Defect::LostEntry(300), &["equal states", "committed entries never change"]);
+fn a_skipped_entry_is_detected() {
+    assert_detected(Defect::LostEntry(300), &["equal states", "committed entries never change"]);
 }
 
 #[test]
-fn reads_that_do_not_ask_the_leader_are_found() {
-    assert_found(Defect::LocalReads, &["is not linearizable", "did not see it", "a client saw index"]);
+fn reads_without_a_read_index_are_detected() {
+    assert_detected(Defect::LocalReads, &["is not linearizable", "did not see it", "a client saw index"]);
 }
 
 #[test]
-fn calling_an_unknown_outcome_certain_is_found() {
+fn treating_a_timeout_as_a_rejection_is_detected() {
     let expected = [
         "exists 2 times",
-        "certainly failed",
+        "definitely failed",
         "a reader saw a write twice",
         "both returned",
         "is not linearizable",
         "partially applied",
     ];
-    assert_found(Defect::LateIsRejected(Duration::from_millis(30)), &expected);
+    assert_detected(Defect::TimeoutAsRejection(Duration::from_millis(30)), &expected);
 }
 
 #[test]
-fn retrying_under_another_key_is_found() {
-    assert_found(Defect::AnotherKeyEachTime, &DONE_TWICE_OR_DENIED);
+fn retrying_under_another_key_is_detected() {
+    assert_detected(Defect::NewKeyOnRetry, &NOT_EXACTLY_ONCE);
 }
 
 #[test]
-fn treating_an_unknown_outcome_as_failed_is_found() {
-    assert_found_from(52, Defect::UnknownIsNotDone, &DONE_TWICE_OR_DENIED);
+fn treating_an_unknown_outcome_as_failed_is_detected() {
+    assert_detected_from(52, Defect::UnknownAsFailure, &NOT_EXACTLY_ONCE);
 }
 
 #[test]
-fn resolving_a_key_too_early_is_found() {
-    assert_found(Defect::ResolvedTooEarly, &DONE_TWICE_OR_DENIED);
+fn resolving_a_key_too_early_is_detected() {
+    assert_detected(Defect::ResolvedTooEarly, &NOT_EXACTLY_ONCE);
 }

@@ -17,7 +17,7 @@ fn concurrent_operations_may_be_reordered() {
 }
 
 #[test]
-fn a_stale_read_is_found() {
+fn a_stale_read_is_detected() {
     let history = [
         op(0, 10, RegisterCall::Write(1)),
         op(2, 4, RegisterCall::Read(Some(1))),
@@ -27,7 +27,7 @@ fn a_stale_read_is_found() {
 }
 
 #[test]
-fn a_lost_write_is_found() {
+fn a_lost_write_is_detected() {
     let history = [
         op(0, 1, RegisterCall::Write(1)),
         op(2, 3, RegisterCall::Write(2)),
@@ -37,7 +37,7 @@ fn a_lost_write_is_found() {
 }
 
 #[test]
-fn an_operation_of_unknown_end_may_take_effect_late_or_never() {
+fn an_indeterminate_operation_may_take_effect_late_or_never() {
     let unknown = Operation { begin: 0, end: None, call: RegisterCall::Write(7) };
     assert!(
         check(&[unknown, op(1, 2, RegisterCall::Read(None)), op(50, 51, RegisterCall::Read(Some(7)))])
@@ -51,17 +51,17 @@ fn an_operation_of_unknown_end_may_take_effect_late_or_never() {
 
 #[test]
 fn compare_and_set_results_are_checked() {
-    let exchange = |done| RegisterCall::Exchange { old: 1, new: 2, done: Some(done) };
+    let cas = |done| RegisterCall::CompareAndSet { old: 1, new: 2, done: Some(done) };
     assert!(
         check(&[
             op(0, 1, RegisterCall::Write(1)),
-            op(2, 3, exchange(true)),
+            op(2, 3, cas(true)),
             op(4, 5, RegisterCall::Read(Some(2)))
         ])
         .is_ok()
     );
-    assert!(check(&[op(0, 1, RegisterCall::Write(1)), op(2, 3, exchange(false))]).is_err());
-    assert!(check(&[op(0, 1, RegisterCall::Write(3)), op(2, 3, exchange(true))]).is_err());
-    let both = [op(0, 1, RegisterCall::Write(1)), op(2, 9, exchange(true)), op(3, 8, exchange(true))];
-    assert!(check(&both).is_err(), "one value is exchanged once");
+    assert!(check(&[op(0, 1, RegisterCall::Write(1)), op(2, 3, cas(false))]).is_err());
+    assert!(check(&[op(0, 1, RegisterCall::Write(3)), op(2, 3, cas(true))]).is_err());
+    let both = [op(0, 1, RegisterCall::Write(1)), op(2, 9, cas(true)), op(3, 8, cas(true))];
+    assert!(check(&both).is_err(), "only one compare-and-set can succeed");
 }

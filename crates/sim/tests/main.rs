@@ -8,4 +8,4 @@ mod linearizability;
 mod moves;
 mod regressions;
 mod schedules;
-mod slice;
+mod smoke;

@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use samyama_raft::replicas::ReplicaStatus;
 use samyama_raft::{Change, GroupId, MemberId};
-use samyama_sim::cluster::{Cluster, End, until};
+use samyama_sim::cluster::{Cluster, CrashKind, wait_until};
 use samyama_sim::platform::runtime::{now, sleep};
-use samyama_sim::run::moves::{LARGE_BYTES, begin, conclude, operator, served, settles, write, write_bytes};
+use samyama_sim::run::moves::{
+    LARGE_BYTES, begin, heal_and_verify, operator, serving_member, wait_converged, write, write_bytes,
+};
 use samyama_sim::run::run_scenario;
 use samyama_sim::setup::Setup;
 
@@ -18,28 +20,28 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 fn check_scenario<F: Future<Output = ()> + Send + 'static>(nodes: u64, scenario: fn(Arc<Cluster>) -> F) {
     for seed in 1..=3 {
         let report = run_scenario(seed, false, move |world| async move {
-            let cluster = begin(&world, Setup { has_moves: true, ..Setup::plain(nodes) }).await.unwrap();
+            let cluster = begin(&world, Setup { has_moves: true, ..Setup::fixed(nodes) }).await.unwrap();
             scenario(Arc::clone(&cluster)).await;
-            conclude(&cluster).await;
+            heal_and_verify(&cluster).await;
         });
-        assert!(report.findings.is_empty(), "seed {seed}: {:#?}", report.findings);
+        assert!(report.violations.is_empty(), "seed {seed}: {:#?}", report.violations);
     }
 }
 
-/// Asks for these primaries.
+/// Places the database on these primaries.
 async fn place(cluster: &Cluster, primaries: &[MemberId]) {
-    operator::change(cluster, |list| {
-        let database = list.databases.get_mut(&GROUP).unwrap();
+    operator::change(cluster, |catalog| {
+        let database = catalog.databases.get_mut(&GROUP).unwrap();
         (database.preferred, database.primaries, database.secondaries) =
             (primaries.to_vec(), primaries.len(), 0);
     })
     .await;
 }
 
-/// Asks for node 1 as the only primary, and node 2 as a secondary.
+/// Makes node 1 the only primary, and node 2 a secondary.
 async fn place_primary_and_secondary(cluster: &Cluster) {
-    operator::change(cluster, |list| {
-        let database = list.databases.get_mut(&GROUP).unwrap();
+    operator::change(cluster, |catalog| {
+        let database = catalog.databases.get_mut(&GROUP).unwrap();
         (database.preferred, database.primaries, database.secondaries) = (vec![1, 2], 1, 1);
     })
     .await;
@@ -50,11 +52,11 @@ fn state(cluster: &Cluster, node: MemberId) -> Option<ReplicaStatus> {
 }
 
 #[test]
-fn a_database_visits_every_node_and_comes_back_to_its_initial_members() {
+fn a_database_moves_to_every_node_and_back() {
     check_scenario(3, |cluster| async move {
         for primaries in [&[1][..], &[2], &[3], &[1, 2, 3], &[2], &[1]] {
             place(&cluster, primaries).await;
-            settles(&cluster).await;
+            wait_converged(&cluster).await;
         }
     });
 }
@@ -63,9 +65,10 @@ fn a_database_visits_every_node_and_comes_back_to_its_initial_members() {
 fn a_database_that_was_moved_while_it_was_stopped_gets_a_leader() {
     check_scenario(3, |cluster| async move {
         place(&cluster, &[1]).await;
-        settles(&cluster).await;
-        operator::change(&cluster, |list| list.databases.get_mut(&GROUP).unwrap().is_stopped = true).await;
-        assert!(until(TIMEOUT, || state(&cluster, 1) == Some(ReplicaStatus::Stopped)).await);
+        wait_converged(&cluster).await;
+        operator::change(&cluster, |catalog| catalog.databases.get_mut(&GROUP).unwrap().is_stopped = true)
+            .await;
+        assert!(wait_until(TIMEOUT, || state(&cluster, 1) == Some(ReplicaStatus::Stopped)).await);
         place(&cluster, &[2, 3]).await;
     });
 }
@@ -75,12 +78,12 @@ fn a_database_that_was_moved_while_it_was_stopped_gets_a_leader() {
 fn empty_replicas_do_not_elect_a_node_that_has_missed_its_removal() {
     check_scenario(5, |cluster| async move {
         place(&cluster, &[2, 1, 3]).await;
-        settles(&cluster).await;
-        cluster.crash(1, End::Killed);
+        wait_converged(&cluster).await;
+        cluster.crash(1, CrashKind::Killed);
         place(&cluster, &[4]).await;
-        assert!(until(TIMEOUT, || [2, 3].iter().all(|node| state(&cluster, *node).is_none())).await);
+        assert!(wait_until(TIMEOUT, || [2, 3].iter().all(|node| state(&cluster, *node).is_none())).await);
         assert!(write(&cluster, GROUP).await.is_some());
-        cluster.crash(4, End::Killed);
+        cluster.crash(4, CrashKind::Killed);
         place(&cluster, &[1, 2, 3]).await;
         cluster.start(1);
         sleep(Duration::from_secs(10)).await;
@@ -89,15 +92,15 @@ fn empty_replicas_do_not_elect_a_node_that_has_missed_its_removal() {
 }
 
 #[test]
-fn a_returning_node_does_not_lead_while_it_replays_the_time_when_it_was_the_only_voter() {
+fn a_rejoining_node_does_not_lead_while_replaying_a_sole_voter_membership() {
     check_scenario(3, |cluster| async move {
         place(&cluster, &[1]).await;
-        settles(&cluster).await;
+        wait_converged(&cluster).await;
         for _ in 0..6 {
             assert!(write_bytes(&cluster, GROUP, LARGE_BYTES).await.is_some());
         }
         place(&cluster, &[2]).await;
-        settles(&cluster).await;
+        wait_converged(&cluster).await;
         place(&cluster, &[1]).await;
     });
 }
@@ -107,13 +110,13 @@ fn a_returning_node_does_not_lead_while_it_replays_the_time_when_it_was_the_only
 fn a_returning_node_is_promoted_only_when_it_can_vote() {
     check_scenario(3, |cluster| async move {
         place(&cluster, &[1]).await;
-        settles(&cluster).await;
+        wait_converged(&cluster).await;
         for _ in 0..12 {
             assert!(write_bytes(&cluster, GROUP, LARGE_BYTES).await.is_some());
         }
         place(&cluster, &[2]).await;
-        settles(&cluster).await;
-        let leader = served(&cluster.running(2).unwrap(), GROUP).unwrap();
+        wait_converged(&cluster).await;
+        let leader = serving_member(&cluster.running(2).unwrap(), GROUP).unwrap();
         place(&cluster, &[2, 1]).await;
         let deadline = now() + Duration::from_secs(30);
         while !leader.status().members.iter().any(|member| member.id == 1 && member.voter) {
@@ -122,51 +125,51 @@ fn a_returning_node_is_promoted_only_when_it_can_vote() {
             sleep(Duration::from_micros(200)).await;
         }
         // The promotion becomes durable on the leader, while node 1 receives nothing more.
-        cluster.crash(1, End::Killed);
+        cluster.crash(1, CrashKind::Killed);
         sleep(Duration::from_millis(100)).await;
         drop(leader);
-        cluster.crash(2, End::Killed);
+        cluster.crash(2, CrashKind::Killed);
     });
 }
 
 #[test]
-fn a_replica_that_differs_is_quarantined_until_it_is_rebuilt() {
+fn a_diverged_replica_is_quarantined_until_it_is_rebuilt() {
     check_scenario(3, |cluster| async move {
         // The first of them leads.
         for victim in [1, 2] {
             place(&cluster, &[1, 2, 3]).await;
-            settles(&cluster).await;
+            wait_converged(&cluster).await;
             cluster.running(victim).unwrap().host.unwrap().corrupt(GROUP);
             while write(&cluster, GROUP).await.is_none() {
                 sleep(Duration::from_millis(20)).await;
             }
             let is_quarantined = || matches!(state(&cluster, victim), Some(ReplicaStatus::Quarantined(_)));
-            assert!(until(TIMEOUT, is_quarantined).await);
-            cluster.crash(victim, End::PowerLost);
+            assert!(wait_until(TIMEOUT, is_quarantined).await);
+            cluster.crash(victim, CrashKind::PowerLost);
             cluster.start(victim);
             sleep(Duration::from_secs(3)).await;
-            assert!(is_quarantined() && served(&cluster.running(victim).unwrap(), GROUP).is_none());
+            assert!(is_quarantined() && serving_member(&cluster.running(victim).unwrap(), GROUP).is_none());
             assert_eq!(cluster.groups_on_disk(victim, 1).unwrap(), [GROUP], "its files are kept");
             assert!(write(&cluster, GROUP).await.is_some(), "the others continue");
             cluster.running(victim).unwrap().replicas.unwrap().rebuild(GROUP).unwrap();
-            settles(&cluster).await;
+            wait_converged(&cluster).await;
         }
     });
 }
 
-/// A secondary asks for no votes, so nothing but the heartbeats between the nodes can wake its leader.
+/// A secondary requests no votes, so only node-level heartbeats can wake its leader.
 #[test]
 fn a_secondary_that_restarts_catches_up_with_an_idle_leader() {
     check_scenario(3, |cluster| async move {
         place_primary_and_secondary(&cluster).await;
         for _ in 0..10 {
-            settles(&cluster).await;
+            wait_converged(&cluster).await;
             // The secondary has flushed the last entry, but not its commit index.
-            cluster.crash(2, End::PowerLost);
-            let primary = served(&cluster.running(1).unwrap(), GROUP).unwrap();
+            cluster.crash(2, CrashKind::PowerLost);
+            let primary = serving_member(&cluster.running(1).unwrap(), GROUP).unwrap();
             sleep(Duration::from_millis(500)).await;
             assert_eq!(primary.status().quorum_acked_ms_ago, Some(0), "the only primary is its own quorum");
-            assert!(until(TIMEOUT, || primary.status().is_idle).await);
+            assert!(wait_until(TIMEOUT, || primary.status().is_idle).await);
             cluster.start(2);
         }
     });
@@ -176,13 +179,13 @@ fn a_secondary_that_restarts_catches_up_with_an_idle_leader() {
 fn the_only_primary_of_an_idle_database_does_not_wait_for_a_dead_secondary() {
     check_scenario(3, |cluster| async move {
         place_primary_and_secondary(&cluster).await;
-        settles(&cluster).await;
-        let primary = served(&cluster.running(1).unwrap(), GROUP).unwrap();
-        assert!(until(TIMEOUT, || primary.status().is_idle).await);
-        cluster.crash(2, End::Killed);
+        wait_converged(&cluster).await;
+        let primary = serving_member(&cluster.running(1).unwrap(), GROUP).unwrap();
+        assert!(wait_until(TIMEOUT, || primary.status().is_idle).await);
+        cluster.crash(2, CrashKind::Killed);
         sleep(Duration::from_secs(1)).await;
-        let began = now();
+        let started = now();
         assert!(write(&cluster, GROUP).await.is_some());
-        assert!(now() - began < Duration::from_millis(100), "{:?} of simulated time", now() - began);
+        assert!(now() - started < Duration::from_millis(100), "{:?} of simulated time", now() - started);
     });
 }

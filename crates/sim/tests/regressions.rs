@@ -3,15 +3,14 @@
 
 use std::time::Duration;
 
-use samyama_replica::writer::Bounds;
+use samyama_replica::writer::WriterLimits;
 use samyama_sim::run::run_setup;
 use samyama_sim::setup::{Fault, Setup};
 
-/// Checks that no seed finds a problem with this setup.
-fn is_clean(setup: &Setup, seeds: std::ops::RangeInclusive<u64>) {
+fn assert_no_violations(setup: &Setup, seeds: std::ops::RangeInclusive<u64>) {
     for seed in seeds {
         let report = run_setup(seed, setup.clone());
-        assert!(report.findings.is_empty(), "seed {seed}: {:#?}", report.findings);
+        assert!(report.violations.is_empty(), "seed {seed}: {:#?}", report.violations);
         assert!(report.count("writes acknowledged") > 0, "seed {seed} did nothing: {:?}", report.counts);
     }
 }
@@ -19,18 +18,18 @@ fn is_clean(setup: &Setup, seeds: std::ops::RangeInclusive<u64>) {
 fn busy(nodes: u64) -> Setup {
     Setup {
         clients: 6,
-        think: Duration::from_millis(2),
-        safety: Duration::from_secs(5),
-        ..Setup::plain(nodes)
+        think_time: Duration::from_millis(2),
+        fault_duration: Duration::from_secs(5),
+        ..Setup::fixed(nodes)
     }
 }
 
-/// If more was queued than may be uncommitted, the writer woke itself repeatedly until an entry was applied.
-/// This kept a processor busy for the time of a flush.
+/// If the queue exceeded the limit on uncommitted data, the writer busy-looped until an entry was applied,
+/// using a whole core during each flush.
 #[test]
-fn a_writer_that_is_full_waits_for_what_is_in_flight() {
+fn a_full_writer_waits_for_in_flight_entries() {
     let setup = Setup {
-        bounds: Bounds {
+        bounds: WriterLimits {
             uncommitted_bytes_max: 1,
             entity_id_min: 0,
             retained_bytes_max: 64 << 20,
@@ -39,22 +38,22 @@ fn a_writer_that_is_full_waits_for_what_is_in_flight() {
         },
         disk_latency: Duration::from_millis(5),
         faults: vec![Fault::SlowDisk],
-        between_faults: Duration::from_millis(300),
+        fault_interval: Duration::from_millis(300),
         ..busy(1)
     };
-    is_clean(&setup, 1..=4);
+    assert_no_violations(&setup, 1..=4);
 }
 
 /// A leader that is isolated rejects proposals immediately. The writer reopened immediately and proposed
-/// again, so that it and consensus kept two processors busy until the next election.
+/// again, so that it and consensus kept two cores busy until the next election.
 #[test]
-fn a_writer_whose_proposals_are_rejected_pauses() {
+fn the_writer_backs_off_after_a_rejected_proposal() {
     let setup = Setup {
-        faults: vec![Fault::Isolate, Fault::Halves],
-        between_faults: Duration::from_millis(400),
+        faults: vec![Fault::Isolate, Fault::Partition],
+        fault_interval: Duration::from_millis(400),
         ..busy(3)
     };
-    is_clean(&setup, 1..=4);
+    assert_no_violations(&setup, 1..=4);
 }
 
 /// A node crashed after it had sealed a segment and before it had written the header of the next one.
@@ -64,25 +63,24 @@ fn a_writer_whose_proposals_are_rejected_pauses() {
 fn a_crash_between_two_segments() {
     let setup = Setup {
         segment_bytes: 4096,
-        faults: vec![Fault::CrashInsideCall],
-        between_faults: Duration::from_millis(100),
-        safety: Duration::from_secs(10),
+        faults: vec![Fault::CrashDuringIo],
+        fault_interval: Duration::from_millis(100),
+        fault_duration: Duration::from_secs(10),
         ..busy(3)
     };
-    is_clean(&setup, 1..=6);
+    assert_no_violations(&setup, 1..=6);
 }
 
 /// A process is killed between a write and its sync. At the next start, recovery reads what was written, and
-/// the node acknowledges it. When the power fails, it is gone. So recovery has to make everything durable
-/// that it reports.
+/// the node acknowledges it. A power failure then loses it, so recovery must sync everything that it reports.
 #[test]
-fn killed_before_a_sync_and_then_without_power() {
+fn a_kill_before_sync_followed_by_power_loss() {
     let setup = Setup {
-        faults: vec![Fault::CrashInsideCall, Fault::Kill, Fault::PowerLoss, Fault::PowerLossEverywhere],
-        between_faults: Duration::from_millis(150),
+        faults: vec![Fault::CrashDuringIo, Fault::Kill, Fault::PowerLoss, Fault::ClusterPowerLoss],
+        fault_interval: Duration::from_millis(150),
         disk_latency: Duration::from_millis(2),
-        safety: Duration::from_secs(10),
+        fault_duration: Duration::from_secs(10),
         ..busy(3)
     };
-    is_clean(&setup, 1..=8);
+    assert_no_violations(&setup, 1..=8);
 }

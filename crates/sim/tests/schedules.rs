@@ -1,8 +1,8 @@
 //! Runs sequences of events that have broken other systems. They are written by hand, and each runs under
 //! several seeds, which choose the delays.
 //!
-//! Three known problems cannot be replayed exactly. openraft#1802 and #1795 need single messages that are
-//! changed inside the library, and #1808 needs a change of the members while a snapshot is installed. The
+//! Three known problems cannot be replayed exactly. openraft#1802 and #1795 require altering individual
+//! messages inside the library, and #1808 needs a membership change while a snapshot is installed. The
 //! invariants look for their effects in every seed of `make long NAME=simulation`.
 
 use std::sync::Arc;
@@ -10,16 +10,16 @@ use std::time::Duration;
 
 use samyama_raft::MemberId;
 use samyama_sim::clients::Workload;
-use samyama_sim::cluster::{Cluster, End, until};
+use samyama_sim::cluster::{Cluster, CrashKind, wait_until};
 use samyama_sim::platform::runtime::{now, sleep};
-use samyama_sim::run::{begin, conclude, run_scenario};
+use samyama_sim::run::{begin, heal_and_verify, run_scenario};
 use samyama_sim::setup::Setup;
 use samyama_sim::world::World;
 
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Runs a scenario under each seed. The test fails if a seed finds something.
+/// Runs a scenario under each seed, and fails on any violation.
 fn check_scenario<F>(setup: Setup, scenario: impl Fn(Arc<Workload>) -> F + Clone + Send + Sync + 'static)
 where
     F: Future<Output = ()> + Send + 'static,
@@ -29,25 +29,25 @@ where
         let report = run_scenario(seed, false, move |world: Arc<World>| async move {
             let Some(workload) = begin(&world, setup).await else { return };
             scenario(Arc::clone(&workload)).await;
-            conclude(&workload).await;
+            heal_and_verify(&workload).await;
         });
-        assert!(report.findings.is_empty(), "seed {seed}: {:#?}", report.findings);
+        assert!(report.violations.is_empty(), "seed {seed}: {:#?}", report.violations);
     }
 }
 
 /// Waits until one of these nodes leads and is ready to accept writes.
-async fn leader(cluster: &Arc<Cluster>, among: &[MemberId]) -> Option<MemberId> {
+async fn leader(cluster: &Arc<Cluster>, candidates: &[MemberId]) -> Option<MemberId> {
     let leads = |id: &MemberId| {
         cluster.running(*id).is_some_and(|running| running.member.writer_ready().borrow().is_some())
     };
-    if !until(TIMEOUT, || among.iter().any(leads)).await {
-        cluster.world.find(format!("none of {among:?} leads after {TIMEOUT:?}"));
+    if !wait_until(TIMEOUT, || candidates.iter().any(leads)).await {
+        cluster.world.report_violation(format!("none of {candidates:?} leads after {TIMEOUT:?}"));
     }
-    among.iter().find(|id| leads(id)).copied()
+    candidates.iter().find(|id| leads(id)).copied()
 }
 
-/// Cuts all links between two groups of nodes.
-fn cut(cluster: &Cluster, left: &[MemberId], other: &[MemberId]) {
+/// Blocks all links between two groups of nodes.
+fn partition(cluster: &Cluster, left: &[MemberId], other: &[MemberId]) {
     for a in left {
         for b in other {
             cluster.network.block(*a, *b);
@@ -56,17 +56,17 @@ fn cut(cluster: &Cluster, left: &[MemberId], other: &[MemberId]) {
     }
 }
 
-/// Returns the nodes that are not in `out`.
-fn except(ids: &[MemberId], out: &[MemberId]) -> Vec<MemberId> {
-    ids.iter().copied().filter(|id| !out.contains(id)).collect()
+/// Returns the nodes that are not in `excluded`.
+fn except(ids: &[MemberId], excluded: &[MemberId]) -> Vec<MemberId> {
+    ids.iter().copied().filter(|id| !excluded.contains(id)).collect()
 }
 
 /// Lets a minority try to write. It cannot commit the write, which is left in its logs.
 async fn write_on_minority(workload: &Arc<Workload>, nodes: &[MemberId], timeout: Duration) {
     use openraft_rt::AsyncRuntime;
-    let writing = workload.write_at(nodes);
+    let writing = workload.write_to_any(nodes);
     if openraft_rt_sim::SimRuntime::timeout(timeout, writing).await.is_ok() {
-        workload.cluster.world.find(format!("{nodes:?}, a minority, acknowledged a write"));
+        workload.cluster.world.report_violation(format!("{nodes:?}, a minority, acknowledged a write"));
     }
 }
 
@@ -74,20 +74,20 @@ async fn write_on_minority(workload: &Arc<Workload>, nodes: &[MemberId], timeout
 /// bridge from voting forever, unless it steps down.
 #[test]
 fn a_leader_that_sees_only_the_bridge_steps_down() {
-    check_scenario(Setup::plain(5), |workload| async move {
+    check_scenario(Setup::fixed(5), |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         let Some(old) = leader(cluster, &ids).await else { return };
         let rest = except(&ids, &[old]);
-        let (bridge, gone) = (rest[0], rest[3]);
-        cluster.crash(gone, End::Killed);
-        cut(cluster, &[old], &[rest[1], rest[2]]);
+        let (bridge, crashed) = (rest[0], rest[3]);
+        cluster.crash(crashed, CrashKind::Killed);
+        partition(cluster, &[old], &[rest[1], rest[2]]);
         // Four nodes are up, and three of them can reach each other. They are a majority of five.
-        let able = [bridge, rest[1], rest[2]];
-        let served = || workload.write_at(&able);
+        let reachable = [bridge, rest[1], rest[2]];
+        let served = || workload.write_to_any(&reachable);
         use openraft_rt::AsyncRuntime;
         if openraft_rt_sim::SimRuntime::timeout(TIMEOUT, served()).await.is_err() {
-            cluster.world.find(format!("{able:?} took no write in {TIMEOUT:?}"));
+            cluster.world.report_violation(format!("{reachable:?} accepted no write in {TIMEOUT:?}"));
         }
     });
 }
@@ -95,61 +95,61 @@ fn a_leader_that_sees_only_the_bridge_steps_down() {
 /// openraft#1828: a follower comes back after all entries that it needs next were purged.
 #[test]
 fn a_follower_behind_a_purged_log_catches_up() {
-    let setup = Setup { snapshot_entries: 10, snapshot_chunk_bytes: 512, ..Setup::plain(3) };
+    let setup = Setup { snapshot_entries: 10, snapshot_chunk_bytes: 512, ..Setup::fixed(3) };
     check_scenario(setup, |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         let Some(leads) = leader(cluster, &ids).await else { return };
-        let away = except(&ids, &[leads])[0];
-        cluster.crash(away, End::PowerLost);
-        let others = except(&ids, &[away]);
+        let offline = except(&ids, &[leads])[0];
+        cluster.crash(offline, CrashKind::PowerLost);
+        let others = except(&ids, &[offline]);
         for _ in 0..100 {
-            workload.write_at(&others).await;
+            workload.write_to_any(&others).await;
         }
         let purged = || {
             let leading = others.iter().filter_map(|id| cluster.running(*id));
             leading.into_iter().any(|running| running.member.status().purged_index > 60)
         };
-        if !until(TIMEOUT, purged).await {
-            cluster.world.find("the log was not purged");
+        if !wait_until(TIMEOUT, purged).await {
+            cluster.world.report_violation("the log was not purged");
         }
-        cluster.start(away);
-        let there = || {
-            cluster.running(away).is_some_and(|running| {
+        cluster.start(offline);
+        let has_caught_up = || {
+            cluster.running(offline).is_some_and(|running| {
                 *running.member.applied().borrow() > 90 && running.member.status().snapshot_index > 60
             })
         };
-        if !until(TIMEOUT, there).await {
-            cluster.world.find("the follower did not catch up from a snapshot");
+        if !wait_until(TIMEOUT, has_caught_up).await {
+            cluster.world.report_violation("the follower did not catch up from a snapshot");
         }
     });
 }
 
-/// openraft#1808, without the change of the members: a node that was brought up to date by a snapshot knows
-/// the other members. So it must not consider itself a majority when it is alone after a restart.
+/// openraft#1808, without the membership change: a node that was brought up to date by a snapshot knows the
+/// other members. So it must not consider itself a majority when it is alone after a restart.
 #[test]
 fn a_node_restored_from_a_snapshot_is_not_a_majority_alone() {
-    let setup = Setup { snapshot_entries: 10, ..Setup::plain(3) };
+    let setup = Setup { snapshot_entries: 10, ..Setup::fixed(3) };
     check_scenario(setup, |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         let Some(leads) = leader(cluster, &ids).await else { return };
-        let away = except(&ids, &[leads])[0];
-        let others = except(&ids, &[away]);
-        cluster.crash(away, End::PowerLost);
+        let offline = except(&ids, &[leads])[0];
+        let others = except(&ids, &[offline]);
+        cluster.crash(offline, CrashKind::PowerLost);
         for _ in 0..60 {
-            workload.write_at(&others).await;
+            workload.write_to_any(&others).await;
         }
-        cluster.start(away);
+        cluster.start(offline);
         let installed =
-            || cluster.running(away).is_some_and(|running| running.member.status().snapshot_index > 30);
-        if !until(TIMEOUT, installed).await {
-            cluster.world.find("no snapshot was installed");
+            || cluster.running(offline).is_some_and(|running| running.member.status().snapshot_index > 30);
+        if !wait_until(TIMEOUT, installed).await {
+            cluster.world.report_violation("no snapshot was installed");
         }
-        cluster.crash(away, End::PowerLost);
-        cut(cluster, &[away], &others);
-        cluster.start(away);
-        write_on_minority(&workload, &[away], Duration::from_secs(3)).await;
+        cluster.crash(offline, CrashKind::PowerLost);
+        partition(cluster, &[offline], &others);
+        cluster.start(offline);
+        write_on_minority(&workload, &[offline], Duration::from_secs(3)).await;
     });
 }
 
@@ -158,27 +158,27 @@ fn a_node_restored_from_a_snapshot_is_not_a_majority_alone() {
 /// behind may be committed or lost, but nothing that was committed may be lost.
 #[test]
 fn uncommitted_entries_of_crashed_leaders() {
-    check_scenario(Setup::plain(5), |workload| async move {
+    check_scenario(Setup::fixed(5), |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         for _ in 0..6 {
             let Some(first) = leader(cluster, &ids).await else { return };
-            let friend = except(&ids, &[first])[0];
-            let others = except(&ids, &[first, friend]);
-            cut(cluster, &[first, friend], &others);
+            let follower = except(&ids, &[first])[0];
+            let others = except(&ids, &[first, follower]);
+            partition(cluster, &[first, follower], &others);
             write_on_minority(&workload, &[first], Duration::from_millis(120)).await;
-            cluster.crash(first, End::PowerLost);
-            cluster.crash(friend, End::PowerLost);
+            cluster.crash(first, CrashKind::PowerLost);
+            cluster.crash(follower, CrashKind::PowerLost);
             let Some(second) = leader(cluster, &others).await else { return };
-            cut(cluster, &[second], &except(&others, &[second]));
+            partition(cluster, &[second], &except(&others, &[second]));
             write_on_minority(&workload, &[second], Duration::from_millis(80)).await;
-            cluster.crash(second, End::PowerLost);
+            cluster.crash(second, CrashKind::PowerLost);
             cluster.network.unblock_all();
             cluster.start(first);
-            cluster.start(friend);
+            cluster.start(follower);
             sleep(cluster.world.delay(Duration::from_millis(400))).await;
             cluster.start(second);
-            workload.write_at(&ids).await;
+            workload.write_to_any(&ids).await;
         }
     });
 }
@@ -187,17 +187,17 @@ fn uncommitted_entries_of_crashed_leaders() {
 /// before and however often.
 #[test]
 fn two_of_five_commit_nothing() {
-    let mut setup = Setup::plain(5);
+    let mut setup = Setup::fixed(5);
     setup.link_quality.duplication = 0.5;
     setup.is_ordered = false;
     check_scenario(setup, |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         let Some(old) = leader(cluster, &ids).await else { return };
-        let few = [old, except(&ids, &[old])[0]];
-        cut(cluster, &few, &except(&ids, &few));
-        write_on_minority(&workload, &few, Duration::from_secs(2)).await;
-        workload.write_at(&except(&ids, &few)).await;
+        let minority = [old, except(&ids, &[old])[0]];
+        partition(cluster, &minority, &except(&ids, &minority));
+        write_on_minority(&workload, &minority, Duration::from_secs(2)).await;
+        workload.write_to_any(&except(&ids, &minority)).await;
     });
 }
 
@@ -205,68 +205,72 @@ fn two_of_five_commit_nothing() {
 /// accepting writes.
 #[test]
 fn the_cluster_recovers_from_a_failed_leadership_transfer() {
-    check_scenario(Setup::plain(3), |workload| async move {
+    check_scenario(Setup::fixed(3), |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         let Some(old) = leader(cluster, &ids).await else { return };
         let lost = except(&ids, &[old])[0];
-        cut(cluster, &[lost], &except(&ids, &[lost]));
-        let handing = cluster.visit(old, 0.0, move |running| {
+        partition(cluster, &[lost], &except(&ids, &[lost]));
+        let transfer = cluster.client_call(old, 0.0, move |running| {
             Box::pin(async move {
                 drop(running.member.transfer_leadership(Some(lost), Duration::from_secs(1)).await);
             })
         });
-        let _ = handing.await;
+        let _ = transfer.await;
         use openraft_rt::AsyncRuntime;
-        let able = except(&ids, &[lost]);
-        if openraft_rt_sim::SimRuntime::timeout(TIMEOUT, workload.write_at(&able)).await.is_err() {
-            cluster.world.find(format!("no write in {TIMEOUT:?} after a transfer to an unreachable node"));
+        let reachable = except(&ids, &[lost]);
+        if openraft_rt_sim::SimRuntime::timeout(TIMEOUT, workload.write_to_any(&reachable)).await.is_err() {
+            cluster
+                .world
+                .report_violation(format!("no write in {TIMEOUT:?} after a transfer to an unreachable node"));
         }
     });
 }
 
 /// A leader that is isolated does not know the outcome of its in-flight writes, and reports that in bounded
-/// time. It rejects new ones. After the repair it works again, and each of its proposals has taken effect on
-/// all nodes or on none.
+/// time. It rejects new ones. After the partition heals it works again, and each of its proposals has taken
+/// effect on all nodes or on none.
 #[test]
 fn an_isolated_leader_responds_in_bounded_time() {
-    check_scenario(Setup::plain(3), |workload| async move {
+    check_scenario(Setup::fixed(3), |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         for _ in 0..3 {
             let Some(old) = leader(cluster, &ids).await else { return };
             let others = except(&ids, &[old]);
-            cut(cluster, &[old], &others);
-            // If no other node becomes leader, the abandoned writes are committed after the repair. Otherwise
-            // they are lost.
+            partition(cluster, &[old], &others);
+            // If no other node becomes leader, the abandoned writes are committed after the partition heals.
+            // Otherwise they are lost.
             let is_replaced = cluster.world.chance(0.5);
             if !is_replaced {
-                cut(cluster, &others[..1], &others[1..]);
+                partition(cluster, &others[..1], &others[1..]);
             }
-            let asking = (0..6).map(|number: u64| {
+            let writes = (0..6).map(|number: u64| {
                 let workload = Arc::clone(&workload);
-                // Some writes come while the leader still has its lease, some after that, and some when it
-                // can reach no other node any more.
+                // Writes arrive before the lease expires, after it expires, and after the leader has lost all
+                // contact.
                 async move {
                     sleep(Duration::from_millis(number * 120)).await;
-                    let asked = now();
-                    let done = workload.write_once_at(old).await;
-                    (done, now() - asked)
+                    let sent_at = now();
+                    let done = workload.try_write(old).await;
+                    (done, now() - sent_at)
                 }
             });
-            for (done, took) in futures_util::future::join_all(asking).await {
+            for (done, elapsed) in futures_util::future::join_all(writes).await {
                 if done {
-                    cluster.world.find(format!("node {old}, alone, acknowledged a write"));
+                    cluster.world.report_violation(format!("node {old}, alone, acknowledged a write"));
                 }
-                if took > Duration::from_millis(7_500) {
-                    cluster.world.find(format!("node {old}, alone, answered a write after {took:?}"));
+                if elapsed > Duration::from_millis(7_500) {
+                    cluster.world.report_violation(format!(
+                        "node {old}, alone, responded to a write after {elapsed:?}"
+                    ));
                 }
             }
             if is_replaced {
-                workload.write_at(&others).await;
+                workload.write_to_any(&others).await;
             }
             cluster.network.unblock_all();
-            workload.write_at(&ids).await;
+            workload.write_to_any(&ids).await;
         }
     });
 }

@@ -10,7 +10,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::{Error, ServerConfig};
 use x509_parser::parse_x509_certificate;
 
-use crate::cryptography;
+use crate::default_provider;
 use crate::files::{Stamp, TlsError, read_certificates, read_key, stamp};
 use crate::nodes::{NodeConfigurations, node_configurations};
 
@@ -35,21 +35,23 @@ impl Files {
     fn load(&self) -> Result<Loaded, TlsError> {
         let chain = read_certificates(&self.certificate)?;
         let key = read_key(&self.key)?;
-        let wrong = |what: String| TlsError::new(&self.certificate, what);
+        let invalid = |message: String| TlsError::new(&self.certificate, message);
         let mut expires_at_s = i64::MAX;
         for certificate in &chain {
-            expires_at_s = expires_at_s.min(expiry(certificate).map_err(wrong)?);
+            expires_at_s = expires_at_s.min(expiry(certificate).map_err(invalid)?);
         }
-        let configuration = ServerConfig::builder_with_provider(cryptography())
+        let configuration = ServerConfig::builder_with_provider(default_provider())
             .with_safe_default_protocol_versions()
             .and_then(|builder| {
                 builder.with_no_client_auth().with_single_cert(chain.clone(), key.clone_key())
             });
         let configuration = configuration.map_err(|error| match error {
             Error::InconsistentKeys(_) => {
-                wrong(format!("does not match the private key in {}", self.key.display()))
+                invalid(format!("does not match the private key in {}", self.key.display()))
             }
-            other => wrong(format!("cannot be used with the private key in {}: {other}", self.key.display())),
+            other => {
+                invalid(format!("cannot be used with the private key in {}: {other}", self.key.display()))
+            }
         })?;
         let ca_file = self.ca_file.as_deref();
         let nodes = ca_file.map(|file| node_configurations(file, &chain, &key)).transpose()?;
@@ -71,7 +73,7 @@ struct Loaded {
 }
 
 /// File metadata used to detect changes.
-struct Seen {
+struct ReloadState {
     /// As of the last load attempt.
     loaded: Stamps,
     /// As of the last check.
@@ -82,7 +84,7 @@ struct Seen {
 pub struct Certificates {
     files: Files,
     loaded: ArcSwap<Loaded>,
-    seen: Mutex<Seen>,
+    reload_state: Mutex<ReloadState>,
 }
 
 impl Certificates {
@@ -93,7 +95,7 @@ impl Certificates {
     pub fn load(files: Files) -> Result<Self, TlsError> {
         let stamps = files.stamps();
         let loaded = ArcSwap::from_pointee(files.load()?);
-        Ok(Self { files, loaded, seen: Mutex::new(Seen { loaded: stamps, checked: stamps }) })
+        Ok(Self { files, loaded, reload_state: Mutex::new(ReloadState { loaded: stamps, checked: stamps }) })
     }
 
     /// Returns the configuration for a new connection of a client.
@@ -118,15 +120,15 @@ impl Certificates {
     ///
     /// Files are loaded when two calls in a row have found them in the same new state. This avoids a spurious
     /// mismatch error when the certificate is copied before its key.
-    pub fn look(&self) -> Option<Result<(), TlsError>> {
+    pub fn reload_if_changed(&self) -> Option<Result<(), TlsError>> {
         let stamps = self.files.stamps();
-        let mut seen = self.seen.lock();
-        let is_settled = seen.checked == stamps;
-        seen.checked = stamps;
-        if seen.loaded == stamps || !is_settled {
+        let mut reload_state = self.reload_state.lock();
+        let is_settled = reload_state.checked == stamps;
+        reload_state.checked = stamps;
+        if reload_state.loaded == stamps || !is_settled {
             return None;
         }
-        seen.loaded = stamps;
+        reload_state.loaded = stamps;
         Some(self.files.load().map(|loaded| self.loaded.store(Arc::new(loaded))))
     }
 }

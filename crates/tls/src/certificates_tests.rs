@@ -82,7 +82,7 @@ impl Fixture {
     }
 }
 
-fn about_days(certificates: &Certificates, days: i64) -> bool {
+fn expires_in_days(certificates: &Certificates, days: i64) -> bool {
     (certificates.expires_in_s() - days * DAY_S).abs() < 60
 }
 
@@ -103,46 +103,46 @@ fn clients_verify_the_ca_and_the_host_name() {
 }
 
 #[test]
-fn a_renewed_certificate_is_used_once_both_files_are_there() {
+fn a_renewed_certificate_is_loaded_once_both_files_are_written() {
     let fixture = Fixture::new();
     let certificates = fixture.load().unwrap();
     let handshake = || fixture.handshake(&certificates, &Trust::AnyCertificate, "db.example.org").unwrap();
     let first = handshake();
-    assert!(about_days(&certificates, 90));
-    assert!(certificates.look().is_none(), "nothing has changed");
+    assert!(expires_in_days(&certificates, 90));
+    assert!(certificates.reload_if_changed().is_none(), "nothing has changed");
 
     let renewed = fixture.issue(200);
     fixture.write("node.pem", &renewed.certificate);
-    assert!(certificates.look().is_none(), "the key may not be written yet");
+    assert!(certificates.reload_if_changed().is_none(), "the key may not be written yet");
     fixture.write("node.key", &renewed.key);
-    assert!(certificates.look().is_none());
+    assert!(certificates.reload_if_changed().is_none());
     assert_eq!(handshake(), first);
-    certificates.look().expect("the files have settled").unwrap();
+    certificates.reload_if_changed().expect("the files have settled").unwrap();
     assert_ne!(handshake(), first);
-    assert!(about_days(&certificates, 200));
-    assert!(certificates.look().is_none(), "they are loaded once");
+    assert!(expires_in_days(&certificates, 200));
+    assert!(certificates.reload_if_changed().is_none(), "they are loaded once");
 }
 
 #[test]
-fn the_old_certificate_stays_while_the_new_files_are_wrong() {
+fn invalid_files_do_not_replace_the_old_certificate() {
     let fixture = Fixture::new();
     let certificates = fixture.load().unwrap();
-    let check_twice = || certificates.look().or_else(|| certificates.look());
+    let check_twice = || certificates.reload_if_changed().or_else(|| certificates.reload_if_changed());
     fixture.write("node.pem", &fixture.issue(200).certificate);
     let error = check_twice().unwrap().unwrap_err().to_string();
     assert!(error.contains("node.pem: does not match the private key in"), "{error}");
-    assert!(about_days(&certificates, 90));
+    assert!(expires_in_days(&certificates, 90));
     assert!(check_twice().is_none(), "it is reported once");
     fs::remove_file(fixture.path("node.key")).unwrap();
     let error = check_twice().unwrap().unwrap_err().to_string();
     assert!(error.contains("node.key: cannot be read: No such file"), "{error}");
     fixture.renew(300);
     check_twice().unwrap().unwrap();
-    assert!(about_days(&certificates, 300));
+    assert!(expires_in_days(&certificates, 300));
 }
 
 #[test]
-fn errors_name_the_file_and_what_is_wrong() {
+fn errors_name_the_file_and_the_cause() {
     let fixture = Fixture::new();
     let error = |fixture: &Fixture| fixture.load().err().expect("it is rejected").to_string();
     let mode =
@@ -167,37 +167,37 @@ fn nodes_use_only_certificates_that_the_others_accept() {
     let load = || fixture.load_with(Some("ca.pem"));
     assert!(fixture.load().unwrap().peer_tls().is_none());
     let certificates = load().unwrap();
-    let present = || certificates.peer_tls().unwrap().0;
-    let before = present();
-    assert!(certificates.look().is_none());
+    let current = || certificates.peer_tls().unwrap().0;
+    let before = current();
+    assert!(certificates.reload_if_changed().is_none());
 
     fixture.write("ca.pem", &make_ca("another", 1).unwrap().certificate);
     let error = load().err().expect("the node has a certificate from the old CA").to_string();
     assert!(error.contains("ca.pem: does not accept this node's own certificate"), "{error}");
-    assert!(certificates.look().is_none());
-    assert!(certificates.look().expect("the files have settled").is_err());
-    assert!(Arc::ptr_eq(&present(), &before), "the old files stay in use");
+    assert!(certificates.reload_if_changed().is_none());
+    assert!(certificates.reload_if_changed().expect("the files have settled").is_err());
+    assert!(Arc::ptr_eq(&current(), &before), "the old files stay in use");
 
     fixture.write("ca.pem", &fixture.ca.certificate);
-    assert!(certificates.look().is_none());
-    certificates.look().expect("the files have settled").unwrap();
-    assert!(!Arc::ptr_eq(&present(), &before));
+    assert!(certificates.reload_if_changed().is_none());
+    certificates.reload_if_changed().expect("the files have settled").unwrap();
+    assert!(!Arc::ptr_eq(&current(), &before));
 }
 
 #[test]
 fn a_certificate_expires_with_its_ca() {
     let fixture = Fixture::new();
     fixture.renew(4_000);
-    assert!(about_days(&fixture.load().unwrap(), 365));
-    let ended = make_ca("ended", 0).unwrap();
-    let refused = make_certificate(&ended, "node", &["a".into()], 10).unwrap_err();
-    assert!(refused.to_string().contains("has expired"), "{refused}");
+    assert!(expires_in_days(&fixture.load().unwrap(), 365));
+    let expired = make_ca("ended", 0).unwrap();
+    let error = make_certificate(&expired, "node", &["a".into()], 10).unwrap_err();
+    assert!(error.to_string().contains("has expired"), "{error}");
 }
 
 #[test]
 fn a_missing_file_is_named() {
     let (certificate, key) = ("nowhere.pem".into(), Path::new("nowhere.key").into());
     let files = Files { certificate, key, ca_file: None };
-    let error = Certificates::load(files).err().expect("there is nothing").to_string();
+    let error = Certificates::load(files).err().expect("the files are missing").to_string();
     assert!(error.starts_with("nowhere.pem: cannot be read"), "{error}");
 }

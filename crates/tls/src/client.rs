@@ -12,15 +12,15 @@ use rustls::{
 };
 use rustls_platform_verifier::BuilderVerifierExt;
 
-use crate::cryptography;
+use crate::default_provider;
 use crate::files::{TlsError, read_ca_file};
 
 /// The servers that a client trusts.
 #[derive(Clone, Debug)]
 pub enum Trust {
-    /// Those whose certificate is signed by a CA that the system trusts.
+    /// Servers whose certificate is signed by a system CA.
     System,
-    /// Those whose certificate is signed by a CA in this PEM file.
+    /// Servers whose certificate is signed by a CA in this PEM file.
     CaFile(PathBuf),
     /// Every server. The connection is encrypted, but the server is not authenticated.
     AnyCertificate,
@@ -32,7 +32,7 @@ pub enum Trust {
 /// If the CAs cannot be read. The error names the file.
 pub fn client_configuration(trust: &Trust) -> Result<ClientConfig, TlsError> {
     let system = PathBuf::from("the system's certificates");
-    let provider = cryptography();
+    let provider = default_provider();
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .map_err(|error| TlsError::new(&system, error))?;

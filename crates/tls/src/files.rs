@@ -10,22 +10,22 @@ use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 /// The group and other permission bits.
-const OTHERS: u32 = 0o077;
+const FORBIDDEN_MODE: u32 = 0o077;
 /// The same for a file that belongs to root. Root may let one group read it, as Kubernetes and many
 /// distributions do for services that do not run as root.
-const OTHERS_OF_ROOT: u32 = 0o037;
+const FORBIDDEN_MODE_ROOT: u32 = 0o037;
 
 /// A file that cannot be used, and the reason.
 #[derive(Debug, thiserror::Error)]
-#[error("{}: {what}", file.display())]
+#[error("{}: {message}", file.display())]
 pub struct TlsError {
     pub file: PathBuf,
-    pub what: String,
+    pub message: String,
 }
 
 impl TlsError {
-    pub(crate) fn new(file: &Path, what: impl ToString) -> Self {
-        Self { file: file.to_owned(), what: what.to_string() }
+    pub(crate) fn new(file: &Path, message: impl ToString) -> Self {
+        Self { file: file.to_owned(), message: message.to_string() }
     }
 }
 
@@ -36,8 +36,9 @@ pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'stati
     let certificates =
         certificates.map_err(|error| TlsError::new(path, format!("is not valid PEM: {error}")))?;
     if certificates.is_empty() {
-        let what = "contains no certificate: expected a block that begins with -----BEGIN CERTIFICATE-----";
-        return Err(TlsError::new(path, what));
+        let message =
+            "contains no certificate: expected a block that begins with -----BEGIN CERTIFICATE-----";
+        return Err(TlsError::new(path, message));
     }
     Ok(certificates)
 }
@@ -45,17 +46,17 @@ pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'stati
 /// Reads the private key in a file. Rejects a key that other users can read.
 pub(crate) fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
     let (text, metadata) = read(path)?;
-    let forbidden = if metadata.uid() == 0 { OTHERS_OF_ROOT } else { OTHERS };
+    let forbidden = if metadata.uid() == 0 { FORBIDDEN_MODE_ROOT } else { FORBIDDEN_MODE };
     if metadata.mode() & forbidden != 0 {
-        let what = format!(
+        let message = format!(
             "other users can read this private key (mode {:03o}): make it private with `chmod 600`, and replace \
              the key if others may have read it",
             metadata.mode() & 0o777
         );
-        return Err(TlsError::new(path, what));
+        return Err(TlsError::new(path, message));
     }
     PrivateKeyDer::from_pem_slice(&text).map_err(|error| {
-        let what = match error {
+        let message = match error {
             pem::Error::NoItemsFound => {
                 "contains no readable private key: expected an unencrypted block that begins with \
                  -----BEGIN PRIVATE KEY-----"
@@ -63,7 +64,7 @@ pub(crate) fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> 
             }
             other => format!("is not valid PEM: {other}"),
         };
-        TlsError::new(path, what)
+        TlsError::new(path, message)
     })
 }
 

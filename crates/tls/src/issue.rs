@@ -34,7 +34,7 @@ pub enum IssueError {
 /// Creates a CA with this name, which can sign the certificates of nodes.
 pub fn make_ca(name: &str, days: u32) -> Result<Issued, IssueError> {
     let mut parameters = valid_for(CertificateParams::default(), now() + DAY * days);
-    parameters.distinguished_name = named(name);
+    parameters.distinguished_name = distinguished_name(name);
     // It may sign certificates, but not intermediate CAs.
     parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -55,7 +55,7 @@ pub fn make_certificate(ca: &Issued, name: &str, hosts: &[String], days: u32) ->
     }
     let parameters = CertificateParams::new(hosts)?;
     let mut parameters = valid_for(parameters, ca_expiry.min(now() + DAY * days));
-    parameters.distinguished_name = named(name);
+    parameters.distinguished_name = distinguished_name(name);
     parameters.use_authority_key_identifier_extension = true;
     parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     // Nodes are servers for their clients, and clients of each other.
@@ -72,18 +72,18 @@ fn new_key() -> Result<KeyPair, rcgen::Error> {
     KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
 }
 
-/// Returns the time since 1970.
+/// Returns the time since the Unix epoch.
 fn now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-fn named(name: &str) -> DistinguishedName {
+fn distinguished_name(name: &str) -> DistinguishedName {
     let mut distinguished = DistinguishedName::new();
     distinguished.push(DnType::CommonName, name);
     distinguished
 }
 
-/// Sets the period for which a certificate is valid. `end` is a time since 1970.
+/// Sets the period for which a certificate is valid. `end` is a time since the epoch.
 fn valid_for(mut parameters: CertificateParams, end: Duration) -> CertificateParams {
     let epoch = date_time_ymd(1970, 1, 1);
     parameters.not_before = epoch + now().saturating_sub(CLOCK_SKEW);

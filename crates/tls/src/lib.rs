@@ -31,7 +31,7 @@ pub use nodes::NodeConfigurations;
     deprecated,
     reason = "ring lacks post-quantum key exchange: docs/dependencies.md says why we use it"
 )]
-fn cryptography() -> Arc<CryptoProvider> {
+fn default_provider() -> Arc<CryptoProvider> {
     // `rustls` prefers P-384, which costs the node thirty times as much for each new connection.
     let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
     Arc::new(CryptoProvider { kx_groups, ..ring::default_provider() })

@@ -20,10 +20,11 @@ use rustls::{
     RootCertStore, ServerConfig, SignatureScheme,
 };
 
-use crate::cryptography;
+use crate::default_provider;
 use crate::files::{TlsError, read_ca_file};
 
-/// Building a path takes exponential time in the number of intermediates, and anybody who reaches the port can send them.
+/// Building a path takes exponential time in the number of intermediates, and unauthenticated clients can
+/// send them.
 const INTERMEDIATES_MAX: usize = 4;
 
 /// The configurations for connections that other nodes open, and for those that this node opens.
@@ -35,50 +36,50 @@ pub(crate) fn node_configurations(
     chain: &[CertificateDer<'static>],
     key: &PrivateKeyDer<'static>,
 ) -> Result<NodeConfigurations, TlsError> {
-    let wrong = |error: Error| TlsError::new(ca_file, error);
-    let cryptography = fast_provider();
-    let nodes = Arc::new(NodeTls { roots: read_ca_file(ca_file)?, cryptography: Arc::clone(&cryptography) });
-    nodes.check_own(chain).map_err(|error| {
-        let what =
+    let invalid = |error: Error| TlsError::new(ca_file, error);
+    let provider = fast_provider();
+    let nodes = Arc::new(NodeVerifier { roots: read_ca_file(ca_file)?, provider: Arc::clone(&provider) });
+    nodes.check_local(chain).map_err(|error| {
+        let message =
             format!("does not accept this node's own certificate, so other nodes would not either: {error}");
-        TlsError::new(ca_file, what)
+        TlsError::new(ca_file, message)
     })?;
-    let mut accepting = ServerConfig::builder_with_provider(Arc::clone(&cryptography))
+    let mut server = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&[&TLS13])
-        .map_err(wrong)?
+        .map_err(invalid)?
         .with_client_cert_verifier(Arc::clone(&nodes) as Arc<dyn ClientCertVerifier>)
         .with_single_cert(chain.to_vec(), key.clone_key())
-        .map_err(wrong)?;
-    let mut calling = ClientConfig::builder_with_provider(cryptography)
+        .map_err(invalid)?;
+    let mut client = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&TLS13])
-        .map_err(wrong)?
+        .map_err(invalid)?
         .dangerous()
         .with_custom_certificate_verifier(nodes)
         .with_client_auth_cert(chain.to_vec(), key.clone_key())
-        .map_err(wrong)?;
+        .map_err(invalid)?;
     // Disable resumption, so that every connection verifies the certificates.
-    accepting.session_storage = Arc::new(NoServerSessionStorage {});
-    accepting.send_tls13_tickets = 0;
-    calling.resumption = Resumption::disabled();
-    calling.enable_sni = false;
-    Ok((Arc::new(accepting), Arc::new(calling)))
+    server.session_storage = Arc::new(NoServerSessionStorage {});
+    server.send_tls13_tickets = 0;
+    client.resumption = Resumption::disabled();
+    client.enable_sni = false;
+    Ok((Arc::new(server), Arc::new(client)))
 }
 
 /// Returns a provider with cheap handshakes, because unauthenticated clients can trigger many. Clients may
 /// also choose P-384, which takes a millisecond and a half.
 fn fast_provider() -> Arc<CryptoProvider> {
-    let usual = cryptography();
-    Arc::new(CryptoProvider { kx_groups: vec![X25519], ..(*usual).clone() })
+    let default = default_provider();
+    Arc::new(CryptoProvider { kx_groups: vec![X25519], ..(*default).clone() })
 }
 
 /// Accepts the certificates of nodes, whichever side opens the connection.
 #[derive(Debug)]
-struct NodeTls {
+struct NodeVerifier {
     roots: RootCertStore,
-    cryptography: Arc<CryptoProvider>,
+    provider: Arc<CryptoProvider>,
 }
 
-impl NodeTls {
+impl NodeVerifier {
     fn check(
         &self,
         certificate: &CertificateDer<'_>,
@@ -95,13 +96,13 @@ impl NodeTls {
             &self.roots,
             intermediates,
             now,
-            self.cryptography.signature_verification_algorithms.all,
+            self.provider.signature_verification_algorithms.all,
         )
     }
 
     /// Checks the certificate of this node. Only peers check its validity period: it may be renewed while the
     /// node runs.
-    fn check_own(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
+    fn check_local(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
         let Some((certificate, intermediates)) = chain.split_first() else { return Ok(()) };
         match self.check(certificate, intermediates, UnixTime::now()) {
             Err(Error::InvalidCertificate(
@@ -115,7 +116,7 @@ impl NodeTls {
     }
 }
 
-impl ServerCertVerifier for NodeTls {
+impl ServerCertVerifier for NodeVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -146,16 +147,16 @@ impl ServerCertVerifier for NodeTls {
             message,
             certificate,
             signature,
-            &self.cryptography.signature_verification_algorithms,
+            &self.provider.signature_verification_algorithms,
         )
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.cryptography.signature_verification_algorithms.supported_schemes()
+        self.provider.signature_verification_algorithms.supported_schemes()
     }
 }
 
-impl ClientCertVerifier for NodeTls {
+impl ClientCertVerifier for NodeVerifier {
     /// Do not reveal CA names to unauthenticated clients.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
@@ -199,8 +200,8 @@ mod tests {
 
     #[test]
     fn a_long_chain_is_rejected_before_it_is_parsed() {
-        let nodes = NodeTls { roots: RootCertStore::empty(), cryptography: fast_provider() };
-        let error = |length| nodes.check_own(&vec![CertificateDer::from(vec![0]); length]).unwrap_err();
+        let nodes = NodeVerifier { roots: RootCertStore::empty(), provider: fast_provider() };
+        let error = |length| nodes.check_local(&vec![CertificateDer::from(vec![0]); length]).unwrap_err();
         assert!(matches!(error(5), Error::InvalidCertificate(_)));
         assert!(error(6).to_string().contains("at most 4 intermediate"));
     }

@@ -189,7 +189,7 @@ CASES = (
     PanicCase("connection", "a connection", False, _read, outcome="a closed connection"),
     PanicCase("http", "an HTTP request", False, _page, outcome="HTTP 500"),
     PanicCase("forward", "forwarding to the leader", False, _write, True, COMMIT_FAILED),
-    PanicCase("peer_answer", "serving another member", False, _wait, True),
+    PanicCase("peer_response", "serving another member", False, _wait, True),
     PanicCase("peer_connection", "a connection to another member", False, _wait),
     PanicCase("snapshot_build", "building a snapshot", False, _wait),
     PanicCase("apply", "applying, on the leader", False, _write),
@@ -201,7 +201,7 @@ CASES = (
     PanicCase("replication", "sending entries to a follower", True, _write),
 )
 #: These cases need another member.
-NEEDS_PEER = {"forward", "peer_answer", "peer_connection", "replication"}
+NEEDS_PEER = {"forward", "peer_response", "peer_connection", "replication"}
 
 
 def cases(size: int) -> list[PanicCase]:

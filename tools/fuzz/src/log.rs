@@ -19,7 +19,7 @@ static SAMPLE: LazyLock<Vec<(String, Vec<u8>)>> = LazyLock::new(|| {
     let (leader, quiet) = (Leadership { term: 1, node: 2 }, || FlushCallback::new(|_| {}));
     log.save_vote(Vote { leader, committed: true }, quiet()).expect("the log is open");
     for number in 0..12 {
-        let id = LogId { leader, index: log.ends().1.map_or(0, |last| last.index + 1) };
+        let id = LogId { leader, index: log.bounds().1.map_or(0, |last| last.index + 1) };
         let entry = LogEntry { id, kind: EntryKind::Normal, payload: Bytes::from(vec![number; 90]) };
         log.append(vec![entry], quiet()).expect("the log is open");
         match number {

@@ -96,6 +96,6 @@ fn packstream(bytes: &[u8]) {
 
 /// Reads the bytes as the head of a snapshot file, and as its content.
 fn snapshot(bytes: &[u8]) {
-    samyama_raft::fuzz::snapshot_head(bytes);
+    samyama_raft::fuzz::snapshot_header(bytes);
     samyama_replica::fuzz::snapshot(bytes);
 }

@@ -139,7 +139,7 @@ pub fn entry() -> Vec<Vec<u8>> {
 pub fn snapshot() -> Vec<Vec<u8>> {
     vec![
         samyama_replica::fuzz::sample_snapshot(graph()).expect("a vector takes it"),
-        samyama_raft::fuzz::sample_snapshot_head(),
+        samyama_raft::fuzz::sample_snapshot_header(),
     ]
 }
 

@@ -243,7 +243,7 @@ where
             tokio::select! {
                 biased;
                 () = self.input.fill() => return Ok(()),
-                never = attached.session.rest() => match never {},
+                never = attached.session.wait_while_idle() => match never {},
             }
         }
         let limit = self.config.limits.authentication_timeout;
@@ -258,7 +258,7 @@ where
         let decision = verdict(self.state, kind);
         let is_interrupted = kind.is_interrupted_by_reset()
             && self.input.reset_is_queued()
-            && !self.attached.as_ref().is_some_and(|attached| attached.session.owes_outcome());
+            && !self.attached.as_ref().is_some_and(|attached| attached.session.has_pending_outcome());
         if decision == Verdict::Execute && is_interrupted {
             self.send_ignored();
             self.fail_session().await;

@@ -244,7 +244,8 @@ where
         if self.announced > 0 || self.state != ConnectionState::Streaming {
             return;
         }
-        let Some(attached) = self.attached.as_mut().filter(|attached| attached.session.looks_ahead()) else {
+        let Some(attached) = self.attached.as_mut().filter(|attached| attached.session.supports_lookahead())
+        else {
             return;
         };
         let mut ahead = self.input.announced();

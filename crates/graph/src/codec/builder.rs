@@ -84,7 +84,7 @@ impl SnapshotBuilder {
         for (kind, names) in kinds.map(|kind| kind as u8).into_iter().zip(tokens) {
             for (id, name) in (0..).zip(names) {
                 records.push(kind);
-                records.put_text(name);
+                records.put_str(name);
                 let fact =
                     FactHasher::new(Fact::Token).word(kind.into()).word(id).bytes(name.as_bytes()).finish();
                 fingerprint = fingerprint.wrapping_add(fact);

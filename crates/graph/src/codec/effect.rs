@@ -14,7 +14,7 @@ pub fn encode_effect(effect: &Effect, out: &mut Vec<u8>) {
         Effect::CreateToken { kind, id, name } => {
             out.extend([1, *kind as u8]);
             out.put_uint(u64::from(*id));
-            out.put_text(name);
+            out.put_str(name);
         }
         Effect::CreateNode { id, labels, properties } => {
             out.push(2);
@@ -55,14 +55,14 @@ pub fn decode_effect(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
     Ok(match bytes.take_u8()? {
         1 => Effect::CreateToken {
             kind: bytes.take_borsh()?,
-            id: bytes.take_small()?,
-            name: bytes.take_text()?.into(),
+            id: bytes.take_uint_as()?,
+            name: bytes.take_str()?.into(),
         },
         2 => {
             let id = take_node(bytes)?;
             let mut labels = Vec::new();
             for _ in 0..bytes.take_count()? {
-                labels.push(LabelId(bytes.take_small()?));
+                labels.push(LabelId(bytes.take_uint_as()?));
             }
             Effect::CreateNode { id, labels, properties: take_properties(bytes)? }
         }
@@ -71,7 +71,7 @@ pub fn decode_effect(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
             id: take_relationship(bytes)?,
             start: take_node(bytes)?,
             end: take_node(bytes)?,
-            type_id: TypeId(bytes.take_small()?),
+            type_id: TypeId(bytes.take_uint_as()?),
             properties: take_properties(bytes)?,
         },
         5 => Effect::DeleteRelationship { id: take_relationship(bytes)? },
@@ -85,8 +85,8 @@ pub fn decode_effect(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
             key: take_key(bytes)?,
             value: decode_value(bytes)?,
         },
-        8 => Effect::AddLabel { id: take_node(bytes)?, label: LabelId(bytes.take_small()?) },
-        9 => Effect::RemoveLabel { id: take_node(bytes)?, label: LabelId(bytes.take_small()?) },
+        8 => Effect::AddLabel { id: take_node(bytes)?, label: LabelId(bytes.take_uint_as()?) },
+        9 => Effect::RemoveLabel { id: take_node(bytes)?, label: LabelId(bytes.take_uint_as()?) },
         10 => Effect::CreateIndex(bytes.take_borsh()?),
         11 => Effect::DropIndex { name: bytes.take_borsh()? },
         12 => Effect::CreateConstraint { constraint: bytes.take_borsh()?, index: bytes.take_borsh()? },
@@ -145,5 +145,5 @@ fn take_relationship(bytes: &mut &[u8]) -> Result<RelationshipId, FormatError> {
 }
 
 fn take_key(bytes: &mut &[u8]) -> Result<KeyId, FormatError> {
-    bytes.take_small().map(KeyId)
+    bytes.take_uint_as().map(KeyId)
 }

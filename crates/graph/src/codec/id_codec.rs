@@ -62,7 +62,7 @@ impl LoadedIds {
     }
 
     pub(super) fn take_known_node(&self, bytes: &mut &[u8]) -> Result<NodeId, FormatError> {
-        let position: usize = bytes.take_small()?;
+        let position: usize = bytes.take_uint_as()?;
         self.nodes
             .get(position)
             .map_or_else(|| malformed(format!("no node at position {position}")), |id| Ok(*id))

@@ -41,7 +41,7 @@ impl LoadedRecords {
         let (mut all, bytes) = (LoadedRecords::default(), &mut bytes);
         while !bytes.is_empty() {
             let record = match kind {
-                TOKENS => LoadedRecord::Token(bytes.take_borsh()?, bytes.take_text()?.into()),
+                TOKENS => LoadedRecord::Token(bytes.take_borsh()?, bytes.take_str()?.into()),
                 NODES => all.take_node(bytes, ids)?,
                 RELATIONSHIPS => all.take_relationship(bytes, ids)?,
                 SCHEMA => LoadedRecord::Schema(Box::new(take_schema(bytes)?)),
@@ -56,7 +56,7 @@ impl LoadedRecords {
         let id = ids.take_new_node(bytes)?;
         let labels = bytes.take_count()?;
         for _ in 0..labels {
-            self.labels.push(LabelId(bytes.take_small()?));
+            self.labels.push(LabelId(bytes.take_uint_as()?));
         }
         Ok(LoadedRecord::Node { id, labels, properties: append_properties(bytes, &mut self.properties)? })
     }
@@ -68,7 +68,7 @@ impl LoadedRecords {
     ) -> Result<LoadedRecord, FormatError> {
         let id = RelationshipId(ids.relationship_gaps.take(bytes)?);
         let (start, end) = (ids.take_known_node(bytes)?, ids.take_known_node(bytes)?);
-        let ends = RelationshipEnds { start, end, type_id: TypeId(bytes.take_small()?) };
+        let ends = RelationshipEnds { start, end, type_id: TypeId(bytes.take_uint_as()?) };
         // A section has fewer than 2^32 bytes, and each property takes some of them.
         let properties = append_properties(bytes, &mut self.properties)? as u32;
         Ok(LoadedRecord::Relationship { id, ends, properties })

@@ -59,7 +59,7 @@ pub fn write_snapshot(view: &View, out: &mut dyn Write) -> io::Result<()> {
     for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
         for name in graph.tokens.of(kind).iter() {
             sections.buffer.push(kind as u8);
-            sections.buffer.put_text(name);
+            sections.buffer.put_str(name);
             sections.flush_if_full()?;
         }
     }

@@ -23,7 +23,7 @@ pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
         Value::Boolean(x) => out.push(1 + u8::from(*x)),
         Value::Integer(x) => tagged(out, 3, |out| out.put_int(*x)),
         Value::Float(x) => tagged(out, 4, |out| out.put_f64(*x)),
-        Value::String(x) => tagged(out, 5, |out| out.put_text(x)),
+        Value::String(x) => tagged(out, 5, |out| out.put_str(x)),
         Value::Bytes(x) => tagged(out, 6, |out| out.put_bytes(x)),
         Value::List(items)
             if items.len() >= SINGLES_MIN && items.iter().all(|item| as_single(item).is_some()) =>
@@ -40,7 +40,7 @@ pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
         Value::Map(map) => tagged(out, 8, |out| {
             out.put_uint(map.len() as u64);
             for (key, value) in map.iter() {
-                out.put_text(key);
+                out.put_str(key);
                 encode_value(value, out);
             }
         }),
@@ -50,7 +50,7 @@ pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
             out.put_int(relationship.id);
             out.put_uint(relationship.start.0);
             out.put_uint(relationship.end.0);
-            out.put_text(&relationship.type_name);
+            out.put_str(&relationship.type_name);
             encode_value(&Value::Map(Arc::clone(&relationship.properties)), out);
         }),
         Value::Path(path) => tagged(out, 11, |out| encode_path(path, out)),
@@ -111,7 +111,7 @@ fn encode_date_time(x: &DateTime, out: &mut Vec<u8>) {
         }
         Zone::Named { name, offset_seconds } => {
             out.push(1);
-            out.put_text(name);
+            out.put_str(name);
             out.put_int(i64::from(*offset_seconds));
         }
     }
@@ -144,7 +144,7 @@ fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
         2 => Value::Boolean(true),
         3 => Value::Integer(bytes.take_int()?),
         4 => Value::Float(bytes.take_f64()?),
-        5 => Value::String(bytes.take_text()?.into()),
+        5 => Value::String(bytes.take_str()?.into()),
         6 => Value::Bytes(Arc::from(bytes.take_bytes()?)),
         7 => {
             let count = bytes.take_count()?;
@@ -158,7 +158,7 @@ fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
         8 => {
             let mut map = Map::new();
             for _ in 0..bytes.take_count()? {
-                let key = bytes.take_text()?.into();
+                let key = bytes.take_str()?.into();
                 map.insert(key, decode_at(bytes, depth + 1)?);
             }
             Value::from(map)
@@ -171,7 +171,7 @@ fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
         14 => Value::Time(Time { nanoseconds: bytes.take_uint()?, offset_seconds: take_offset(bytes)? }),
         15 => Value::LocalDateTime(LocalDateTime {
             seconds: bytes.take_int()?,
-            nanoseconds: bytes.take_small()?,
+            nanoseconds: bytes.take_uint_as()?,
         }),
         16 => Value::DateTime(Arc::new(decode_date_time(bytes)?)),
         17 => Value::Duration(Arc::new(Duration {
@@ -207,7 +207,7 @@ fn decode_vector(bytes: &mut &[u8]) -> Result<TypedVector, FormatError> {
 fn decode_virtual(bytes: &mut &[u8], depth: usize) -> Result<VirtualRelationship, FormatError> {
     let id = bytes.take_int()?;
     let (start, end) = (NodeId(bytes.take_uint()?), NodeId(bytes.take_uint()?));
-    let type_name = bytes.take_text()?.into();
+    let type_name = bytes.take_str()?.into();
     let Value::Map(properties) = decode_at(bytes, depth + 1)? else {
         return malformed("the properties of a virtual relationship are not a map".to_owned());
     };
@@ -233,17 +233,17 @@ fn decode_path(bytes: &mut &[u8]) -> Result<Path, FormatError> {
 }
 
 fn decode_date_time(bytes: &mut &[u8]) -> Result<DateTime, FormatError> {
-    let (seconds, nanoseconds) = (bytes.take_int()?, bytes.take_small()?);
+    let (seconds, nanoseconds) = (bytes.take_int()?, bytes.take_uint_as()?);
     let zone = match bytes.take_u8()? {
         0 => Zone::Offset(take_offset(bytes)?),
-        1 => Zone::Named { name: bytes.take_text()?.into(), offset_seconds: take_offset(bytes)? },
+        1 => Zone::Named { name: bytes.take_str()?.into(), offset_seconds: take_offset(bytes)? },
         tag => return malformed(format!("unknown zone tag {tag}")),
     };
     Ok(DateTime { seconds, nanoseconds, zone })
 }
 
 fn decode_point(bytes: &mut &[u8]) -> Result<Point, FormatError> {
-    let srid = bytes.take_small()?;
+    let srid = bytes.take_uint_as()?;
     let dimensions = bytes.take_u8()?;
     if !(2..=3).contains(&dimensions) {
         return malformed(format!("a point of {dimensions} dimensions"));

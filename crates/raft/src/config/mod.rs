@@ -1,4 +1,4 @@
-//! The configuration of consensus on one node.
+//! Per-node Raft configuration.
 
 pub(crate) mod tls;
 
@@ -20,14 +20,14 @@ pub enum LogStore {
 }
 
 impl LogStore {
-    /// Returns the kind of log that a directory contains, if any.
+    /// Detects the backend of the log in a directory, if any.
     pub(crate) fn in_directory(path: &Path) -> io::Result<Option<LogStore>> {
         if !path.exists() {
             return Ok(None);
         }
         let names: io::Result<Vec<_>> = std::fs::read_dir(path)?.map(|file| Ok(file?.file_name())).collect();
         let names = names?;
-        let has = |wanted: fn(&str) -> bool| names.iter().any(|name| name.to_str().is_some_and(wanted));
+        let has = |predicate: fn(&str) -> bool| names.iter().any(|name| name.to_str().is_some_and(predicate));
         Ok(match (has(|name| name == ROCKSDB_FILE), has(|name| name.ends_with(".wal"))) {
             (true, _) => Some(LogStore::RocksDb),
             (_, true) => Some(LogStore::Files),
@@ -71,8 +71,7 @@ pub struct NodeConfig {
     pub members: BTreeMap<MemberId, NodeAddress>,
     /// The id of the cluster that this node joins. The node then waits to be added, and `members` contains
     /// only the node itself. None if the node is one of the initial members; the cluster's id is then
-    /// computed from `members`. Once the node has a log, this field is only compared with the cluster to
-    /// which the directory belongs.
+    /// computed from `members`. Once the node has a log, this is only checked against the stored cluster id.
     pub joins: Option<ClusterId>,
     /// Addresses to dial instead of the members' own `peer` addresses, for tunnels and tests. They are never
     /// replicated.
@@ -93,15 +92,14 @@ pub struct NodeConfig {
     pub log_store: LogStore,
     /// The size of a log segment.
     pub segment_bytes: u64,
-    /// Maximum size of the newest log entries of a group that stay in memory, in bytes of payload. Older ones are
-    /// read from disk.
+    /// The size limit of each group's in-memory log tail, in payload bytes. Older entries are read from disk.
     pub log_memory_bytes_max: usize,
     /// A new snapshot is built when the log since the last one has reached this many bytes or
     /// `snapshot_log_entries` entries. It must also have reached `snapshot_log_percent`.
     pub snapshot_log_bytes: u64,
     /// See `snapshot_log_bytes`.
     pub snapshot_log_entries: u64,
-    /// The size that the log since the last snapshot must have reached, in percent of that snapshot's size.
+    /// The minimum log growth since the last snapshot, as a percentage of that snapshot's size.
     pub snapshot_log_percent: u64,
     /// Whether a write is acknowledged only after it was flushed to disk. If false, a power failure can lose
     /// acknowledged writes.

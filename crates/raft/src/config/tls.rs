@@ -25,7 +25,7 @@ pub struct PeerTls {
     pub(crate) runtime: Handle,
     pub(crate) accepted_handshakes: Arc<FairQueue>,
     /// Limits how often connections without TLS are logged.
-    plain: Arc<LogThrottle>,
+    plaintext_warnings: Arc<LogThrottle>,
 }
 
 impl PeerTls {
@@ -43,17 +43,17 @@ impl PeerTls {
             configurations,
             runtime,
             accepted_handshakes: Arc::default(),
-            plain: Arc::default(),
+            plaintext_warnings: Arc::default(),
         }
     }
 
     /// Logs periodically that a connection is not encrypted.
-    pub(crate) fn record_plain(&self, peer: MemberId, why: &str) {
-        if let Some(suppressed) = self.plain.due() {
+    pub(crate) fn warn_plaintext(&self, peer: MemberId, reason: &str) {
+        if let Some(suppressed) = self.plaintext_warnings.due() {
             tracing::warn!(
                 peer,
                 suppressed,
-                "a connection between nodes is not encrypted, which tls.peers = \"optional\" allows: {why}"
+                "a connection between nodes is not encrypted, which tls.peers = \"optional\" allows: {reason}"
             );
         }
     }

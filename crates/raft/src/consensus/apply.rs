@@ -1,5 +1,5 @@
-//! The boxed state machine behind openraft's trait. It collects the committed entries that are ready, applies
-//! them as one batch, and then notifies their proposers.
+//! Adapts the boxed state machine to openraft's trait. It collects the committed entries that are ready,
+//! applies them as one batch, and then notifies their proposers.
 //!
 //! This task shares its thread with the heartbeats of all groups. So it applies only quick batches itself.
 //! All work proportional to the data size, including deallocation, runs on another thread
@@ -20,7 +20,7 @@ use samyama_base::panics::{self, PanicId};
 use samyama_base::watch;
 
 use super::convert::*;
-use super::snapshot_head::SnapshotHead;
+use super::snapshot_header::SnapshotHeader;
 use super::snapshots::{SnapshotData, SnapshotFile, SnapshotStore};
 use super::types::*;
 use crate::disk::is_no_space;
@@ -28,7 +28,7 @@ use crate::entry_trace::EntryTraces;
 use crate::log::LogId;
 use crate::membership::ClusterMembership;
 use crate::runtime::{offloaded, pooled};
-use crate::starting::StartProgress;
+use crate::startup::StartupProgress;
 use crate::types::MemberRecord;
 use crate::{Applied, CommittedEntry, LogIndex, SnapshotSource, StateMachine};
 
@@ -42,7 +42,7 @@ const CLOSE_RETRY: Duration = Duration::from_millis(2);
 const NO_SPACE_RETRY: Duration = Duration::from_secs(5);
 /// How soon a snapshot is retried after it panicked. It may panic again, and each attempt takes longer the
 /// larger the graph is.
-const PANICKED_RETRY: Duration = Duration::from_secs(60);
+const PANIC_RETRY: Duration = Duration::from_secs(60);
 
 /// The state machine of a member, until the member is shut down. The task that applies entries lends it to other threads.
 #[derive(Clone)]
@@ -75,8 +75,8 @@ impl SharedMachine {
     }
 }
 
-/// Keeps the memory of the state before a batch ([`StateMachine::keep_state`]).
-type Replaced = Option<Box<dyn Send>>;
+/// Pins the state from before a batch ([`StateMachine::pin_state`]).
+type PinnedState = Option<Box<dyn Send>>;
 
 /// Applies a batch. Also returns the state before it, which is freed after the proposers have their
 /// responses.
@@ -87,22 +87,22 @@ fn apply_batch(
     machine: &mut dyn StateMachine,
     batch: Vec<CommittedEntry>,
     panicked: Option<&OnceLock<PanicId>>,
-) -> io::Result<(Vec<Applied>, Replaced)> {
+) -> io::Result<(Vec<Applied>, PinnedState)> {
     let apply = || {
-        failpoints::pass(Failpoint::Apply);
-        let replaced = machine.keep_state();
-        (machine.apply(batch), replaced)
+        failpoints::hit(Failpoint::Apply);
+        let pinned = machine.pin_state();
+        (machine.apply(batch), pinned)
     };
     let Some(panicked) = panicked else { return Ok(apply()) };
-    panics::contained(apply).map_err(|id| io::Error::other(not_applied(*panicked.get_or_init(|| id))))
+    panics::contained(apply).map_err(|id| io::Error::other(apply_panic_message(*panicked.get_or_init(|| id))))
 }
 
-/// Explains a panic while entries were applied.
-pub(crate) fn not_applied(id: PanicId) -> String {
+/// Returns the error message for a panic during apply.
+pub(crate) fn apply_panic_message(id: PanicId) -> String {
     format!("could not apply a log entry; see {id} in the server log")
 }
 
-/// The state machine as openraft uses it.
+/// The openraft state machine adapter.
 pub(crate) struct Machine<T: Runtime> {
     pub(crate) inner: SharedMachine,
     /// See [`apply_batch`].
@@ -113,11 +113,11 @@ pub(crate) struct Machine<T: Runtime> {
     /// The newest snapshot that was loaded or installed.
     current: Option<(Meta, Option<SnapshotFile>)>,
     /// Held while a snapshot is written, which keeps the state in memory.
-    building: Arc<tokio::sync::Mutex<()>>,
+    build_lock: Arc<tokio::sync::Mutex<()>>,
     applied: Arc<watch::Sender<LogIndex>>,
     cluster_membership: Arc<ClusterMembership>,
     /// Counts the entries that are applied during startup.
-    starting: Arc<StartProgress>,
+    startup: Arc<StartupProgress>,
     traces: Arc<EntryTraces>,
     runtime: PhantomData<T>,
 }
@@ -126,7 +126,7 @@ type Meta = SnapshotMeta<LeaderId, u64, MemberRecord>;
 
 impl<T: Runtime> Machine<T> {
     /// Creates the state machine. `inner` has the state of the newest snapshot on disk, if there is one
-    /// (`first_state.rs`).
+    /// (`initial_state.rs`).
     ///
     /// # Errors
     /// When that snapshot is corrupt.
@@ -135,18 +135,18 @@ impl<T: Runtime> Machine<T> {
         snapshots: Option<SnapshotStore>,
         applied: Arc<watch::Sender<LogIndex>>,
         cluster_membership: Arc<ClusterMembership>,
-        starting: Arc<StartProgress>,
+        startup: Arc<StartupProgress>,
         traces: Arc<EntryTraces>,
     ) -> io::Result<Self> {
         let (mut last_applied, mut membership, mut current) = (None, OMembership::<T>::default(), None);
         if let Some(store) = &snapshots
-            && let Some((file, head)) = store.newest()?
+            && let Some((file, header)) = store.newest()?
         {
-            let meta = meta_of::<T>(&head)?;
+            let meta = header_to_meta::<T>(&header)?;
             last_applied = meta.last_log_id;
             membership = meta.last_membership.clone();
-            cluster_membership.restore(membership.membership(), head.ids_max);
-            applied.send_replace(head.last.map_or(0, |id| id.index));
+            cluster_membership.restore(membership.membership(), header.ids_max);
+            applied.send_replace(header.last.map_or(0, |id| id.index));
             current = Some((meta, Some(file)));
         }
         Ok(Machine {
@@ -156,10 +156,10 @@ impl<T: Runtime> Machine<T> {
             last_applied,
             membership,
             current,
-            building: Arc::default(),
+            build_lock: Arc::default(),
             applied,
             cluster_membership,
-            starting,
+            startup,
             traces,
             runtime: PhantomData,
         })
@@ -174,12 +174,12 @@ impl<T: Runtime> Machine<T> {
     }
 }
 
-pub(crate) fn head_of(meta: &Meta, ids_max: u64) -> SnapshotHead {
+pub(crate) fn meta_to_header(meta: &Meta, ids_max: u64) -> SnapshotHeader {
     let id = |id: &openraft::LogId<LeaderId>| LogId {
         leader: leadership(id.committed_leader_id()),
         index: id.index(),
     };
-    SnapshotHead {
+    SnapshotHeader {
         last: meta.last_log_id.as_ref().map(id),
         membership_id: meta.last_membership.log_id().as_ref().map(id),
         membership: encode_membership(meta.last_membership.membership()),
@@ -187,11 +187,11 @@ pub(crate) fn head_of(meta: &Meta, ids_max: u64) -> SnapshotHead {
     }
 }
 
-pub(crate) fn meta_of<T: Runtime>(head: &SnapshotHead) -> io::Result<Meta> {
-    let membership = decode_membership(&head.membership)?;
+pub(crate) fn header_to_meta<T: Runtime>(header: &SnapshotHeader) -> io::Result<Meta> {
+    let membership = decode_membership(&header.membership)?;
     Ok(SnapshotMeta {
-        last_log_id: head.last.map(open_log_id::<T>),
-        last_membership: OMembership::<T>::new(head.membership_id.map(open_log_id::<T>), membership),
+        last_log_id: header.last.map(to_openraft_log_id::<T>),
+        last_membership: OMembership::<T>::new(header.membership_id.map(to_openraft_log_id::<T>), membership),
     })
 }
 
@@ -231,12 +231,12 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                 next = if is_full { None } else { entries.next().now_or_never().flatten() };
             }
             let last = batch.last().map_or(0, |entry| entry.index);
-            self.starting.advance(batch.len() as u64, batch_bytes as u64)?;
+            self.startup.advance(batch.len() as u64, batch_bytes as u64)?;
             let is_quick = self.inner.with(|machine| machine.is_quick(&batch))?;
             let panicked = self.panicked.clone();
             let apply =
                 move |machine: &mut dyn StateMachine| apply_batch(machine, batch, panicked.as_deref());
-            let (outcomes, replaced) = if is_quick {
+            let (outcomes, pinned) = if is_quick {
                 self.inner.with(apply)??
             } else {
                 self.inner.with_pooled::<T, _>(apply).await??
@@ -255,7 +255,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                 }
             }
             if !is_quick {
-                T::run_on_pool(Box::new(move || drop(replaced)));
+                T::run_on_pool(Box::new(move || drop(pinned)));
             }
         }
     }
@@ -268,7 +268,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         SnapshotBuilder {
             source: self.inner.with(|machine| Arc::from(machine.snapshot_source())).ok(),
             snapshots: self.snapshots.clone(),
-            building: Arc::clone(&self.building),
+            build_lock: Arc::clone(&self.build_lock),
             meta: Meta { last_log_id: self.last_applied, last_membership: self.membership.clone() },
             ids_max: self.cluster_membership.ids_max(),
             runtime: PhantomData,
@@ -279,13 +279,13 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         let SnapshotData { file, is_received } = snapshot;
         let decode = self.inner.with(|machine| machine.decode_snapshot())?;
         let file = match (file, &self.snapshots) {
-            (Some(own), Some(store)) if store.is_own(&own) => own,
+            (Some(local), Some(store)) if store.owns(&local) => local,
             (Some(foreign), Some(store)) => store.copy(&foreign)?.finish(decode)?.0,
             _ => return Err(io::Error::other("the snapshot has no content")),
         };
         // The old state is dropped first, so that the node never needs memory for both. From here on an error
         // stops the node.
-        drop(self.building.lock().await);
+        drop(self.build_lock.lock().await);
         self.inner.with_pooled::<T, _>(|machine| machine.release()).await?;
         let source = file.clone();
         let decoding = offloaded::<T, _>(move || source.decode(decode));
@@ -294,14 +294,14 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             Err(error) if is_received => {
                 // The log is not purged yet, so the node can restart from its previous state.
                 file.remove()?;
-                let why = "could not load the leader's snapshot, so it was removed; restart the node";
-                return Err(io::Error::other(format!("{why}. Cause: {error}")));
+                let reason = "could not load the leader's snapshot, so it was removed; restart the node";
+                return Err(io::Error::other(format!("{reason}. Cause: {error}")));
             }
             Err(error) => return Err(error),
         };
         let last = meta.last_log_id.map(|id| id.index());
         self.inner.with_pooled::<T, _>(move |machine| machine.install(staged, last)).await?;
-        let ids_max = file.head()?.ids_max;
+        let ids_max = file.header()?.ids_max;
         self.record_installed(meta, Some(file), ids_max);
         Ok(())
     }
@@ -311,10 +311,10 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
     ) -> Result<Option<Snapshot<LeaderId, u64, MemberRecord, SnapshotData>>, io::Error> {
         // A builder may have finished a file that is newer than `current`.
         if let Some(store) = &self.snapshots
-            && let Some((file, head)) = store.newest()?
+            && let Some((file, header)) = store.newest()?
         {
             return Ok(Some(Snapshot {
-                meta: meta_of::<T>(&head)?,
+                meta: header_to_meta::<T>(&header)?,
                 snapshot: SnapshotData { file: Some(file), is_received: false },
             }));
         }
@@ -330,7 +330,7 @@ pub(crate) struct SnapshotBuilder<T: Runtime> {
     /// None if the database was closed, or the snapshot is written.
     source: Option<Arc<dyn SnapshotSource>>,
     snapshots: Option<SnapshotStore>,
-    building: Arc<tokio::sync::Mutex<()>>,
+    build_lock: Arc<tokio::sync::Mutex<()>>,
     meta: Meta,
     ids_max: u64,
     runtime: PhantomData<T>,
@@ -361,16 +361,16 @@ impl<T: Runtime> SnapshotBuilder<T> {
             // log.
             return Ok(Snapshot { meta, snapshot: SnapshotData { file: None, is_received: false } });
         };
-        let head = Arc::new(head_of(&meta, self.ids_max));
+        let header = Arc::new(meta_to_header(&meta, self.ids_max));
         loop {
-            let (store, head, source) = (store.clone(), Arc::clone(&head), Arc::clone(source));
-            let guard = Arc::clone(&self.building).lock_owned().await;
-            let building = offloaded::<T, _>(move || {
+            let (store, header, source) = (store.clone(), Arc::clone(&header), Arc::clone(source));
+            let guard = Arc::clone(&self.build_lock).lock_owned().await;
+            let task = offloaded::<T, _>(move || {
                 let _guard = guard;
-                failpoints::pass(Failpoint::SnapshotBuild);
-                store.write(&head, |out| source.write(out))
+                failpoints::hit(Failpoint::SnapshotBuild);
+                store.write(&header, |out| source.write(out))
             });
-            let built = building.await.and_then(|built| match built {
+            let built = task.await.and_then(|built| match built {
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
                 built => Ok(built),
             });
@@ -382,7 +382,7 @@ impl<T: Runtime> SnapshotBuilder<T> {
                     tracing::error!(
                         "could not build a snapshot; the log will grow until a retry succeeds: {error}"
                     );
-                    T::Rt::sleep(PANICKED_RETRY).await;
+                    T::Rt::sleep(PANIC_RETRY).await;
                     continue;
                 }
             };

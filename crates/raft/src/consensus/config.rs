@@ -1,4 +1,4 @@
-//! The settings of openraft, with the reason for each.
+//! The openraft configuration.
 
 use openraft::{Config, SnapshotPolicy};
 

@@ -6,7 +6,7 @@ use std::io;
 
 use bytes::Bytes;
 use openraft::entry::EntryPayload;
-use openraft::{Entry, LogId as OpenLogId, Membership, Vote as OpenVote};
+use openraft::{Entry, LogId as OpenraftLogId, Membership, Vote as OpenraftVote};
 use samyama_bytes::{ReadBytes, to_borsh};
 
 use super::types::*;
@@ -30,16 +30,16 @@ pub(crate) fn log_id<T: Runtime>(id: &OLogId<T>) -> LogId {
     LogId { leader: leadership(id.committed_leader_id()), index: id.index() }
 }
 
-pub(crate) fn open_log_id<T: Runtime>(id: LogId) -> OLogId<T> {
-    OpenLogId::new(leader_id(id.leader), id.index)
+pub(crate) fn to_openraft_log_id<T: Runtime>(id: LogId) -> OLogId<T> {
+    OpenraftLogId::new(leader_id(id.leader), id.index)
 }
 
 pub(crate) fn vote<T: Runtime>(vote: &OVote<T>) -> Vote {
     Vote { leader: leadership(&vote.leader_id), committed: vote.committed }
 }
 
-pub(crate) fn open_vote<T: Runtime>(vote: Vote) -> OVote<T> {
-    OpenVote { leader_id: leader_id(vote.leader), committed: vote.committed }
+pub(crate) fn to_openraft_vote<T: Runtime>(vote: Vote) -> OVote<T> {
+    OpenraftVote { leader_id: leader_id(vote.leader), committed: vote.committed }
 }
 
 pub(crate) fn log_entry<T: Runtime>(entry: OEntry<T>) -> LogEntry {
@@ -53,17 +53,17 @@ pub(crate) fn log_entry<T: Runtime>(entry: OEntry<T>) -> LogEntry {
     }
 }
 
-/// Converts an entry of the log to an entry of openraft.
+/// Converts a log entry to an openraft entry.
 ///
 /// # Errors
-/// When a membership cannot be read, because the log is corrupt or a later version has written it.
-pub(crate) fn open_entry<T: Runtime>(entry: LogEntry) -> io::Result<OEntry<T>> {
+/// When a membership cannot be decoded, because the log is corrupt or was written by a newer version.
+pub(crate) fn to_openraft_entry<T: Runtime>(entry: LogEntry) -> io::Result<OEntry<T>> {
     let payload = match entry.kind {
         EntryKind::Blank => EntryPayload::Blank,
         EntryKind::Normal => EntryPayload::Normal(Proposal(entry.payload)),
         EntryKind::Membership => EntryPayload::Membership(decode_membership(&entry.payload)?),
     };
-    Ok(Entry { log_id: open_log_id::<T>(entry.id), payload })
+    Ok(Entry { log_id: to_openraft_log_id::<T>(entry.id), payload })
 }
 
 /// Encodes a membership as `version u8 | configs | nodes`. Each config is a set of voters. Each node is its

@@ -8,11 +8,11 @@
 pub(crate) mod apply;
 pub(crate) mod config;
 pub(crate) mod convert;
-pub(crate) mod first_state;
+pub(crate) mod initial_state;
 pub(crate) mod network;
 mod replicate;
 pub(crate) mod serve;
-pub(crate) mod snapshot_head;
+pub(crate) mod snapshot_header;
 #[cfg(test)]
 mod snapshot_interleaving_tests;
 pub(crate) mod snapshots;

@@ -35,9 +35,8 @@ use crate::runtime::offloaded;
 use crate::types::MemberRecord;
 use crate::{GroupId, MemberId};
 
-/// For each peer to which a snapshot is being sent: the bytes that have arrived there, and the size of the
-/// snapshot.
-pub(crate) type Sending = Arc<Mutex<BTreeMap<MemberId, (u64, u64)>>>;
+/// The bytes sent and the total size of each outgoing snapshot, by peer.
+pub(crate) type SnapshotProgress = Arc<Mutex<BTreeMap<MemberId, (u64, u64)>>>;
 
 /// Creates the clients through which openraft reaches its peers.
 #[derive(Clone)]
@@ -49,9 +48,7 @@ pub(crate) struct Network<T> {
     pub(crate) traces: Arc<EntryTraces>,
     pub(crate) leases: Arc<Leases>,
     pub(crate) timer: Arc<ElectionTimer>,
-    /// For each peer to which a snapshot is being sent: the bytes that have arrived there, and the size of
-    /// the snapshot.
-    pub(crate) sending: Sending,
+    pub(crate) sending: SnapshotProgress,
     /// Set when a peer reports this node's snapshot as corrupt.
     pub(crate) is_snapshot_corrupt: Arc<AtomicBool>,
     pub(crate) runtime: PhantomData<T>,
@@ -76,7 +73,7 @@ impl<T: Runtime> Network<T> {
     fn peer(&self, to: MemberId, record: &MemberRecord, channel: Channel) -> Peer<T> {
         // All groups share the connections, and the system group has the current addresses of all nodes.
         if self.group == GroupId::SYSTEM {
-            self.transport.meet(to, &record.address);
+            self.transport.add_peer(to, &record.address);
         }
         Peer { network: self.clone(), to, channel }
     }
@@ -119,7 +116,7 @@ impl<T: Runtime> Peer<T> {
         }
     }
 
-    async fn ask(
+    async fn rpc(
         &self,
         channel: Channel,
         request: Request,
@@ -127,7 +124,7 @@ impl<T: Runtime> Peer<T> {
         ttl: Duration,
     ) -> Result<Response, RPCError<Cfg<T>>> {
         match self.call(channel, request, ttl).await {
-            Ok(Response::Rejected(why)) => Err(self.rpc_error(CallError::Broken(why), kind, ttl)),
+            Ok(Response::Rejected(reason)) => Err(self.rpc_error(CallError::Broken(reason), kind, ttl)),
             Ok(reply) => Ok(reply),
             Err(error) => Err(self.rpc_error(error, kind, ttl)),
         }
@@ -137,16 +134,16 @@ impl<T: Runtime> Peer<T> {
         self.rpc_error(CallError::Broken("unexpected response type".into()), kind, ttl)
     }
 
-    async fn ask_vote(
+    async fn request_vote(
         &self,
         request: Request,
         ttl: Duration,
     ) -> Result<VoteResponse<Cfg<T>>, RPCError<Cfg<T>>> {
-        match self.ask(Channel::Heartbeat, request, RPCTypes::Vote, ttl).await? {
+        match self.rpc(Channel::Heartbeat, request, RPCTypes::Vote, ttl).await? {
             Response::Vote { vote, granted, last } => Ok(VoteResponse {
-                vote: open_vote::<T>(vote),
+                vote: to_openraft_vote::<T>(vote),
                 vote_granted: granted,
-                last_log_id: last.map(open_log_id::<T>),
+                last_log_id: last.map(to_openraft_log_id::<T>),
             }),
             _ => Err(self.unexpected(RPCTypes::Vote, ttl)),
         }
@@ -191,11 +188,11 @@ impl<T: Runtime> Peer<T> {
                 // installed.
                 Response::SnapshotChunk { received } if received == offset + len => offset = received,
                 Response::SnapshotDone { vote } => return Ok(vote),
-                Response::Rejected(why) => {
-                    if why.starts_with(RECEIVED_CORRUPT) {
+                Response::Rejected(reason) => {
+                    if reason.starts_with(RECEIVED_CORRUPT) {
                         self.network.is_snapshot_corrupt.store(true, Ordering::Relaxed);
                     }
-                    return Err(CallError::Broken(why));
+                    return Err(CallError::Broken(reason));
                 }
                 _ => {
                     return Err(CallError::Broken("unexpected response to a snapshot chunk".into()));
@@ -221,24 +218,24 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         let channel = if rpc.entries.is_empty() { Channel::Heartbeat } else { self.channel };
         let last = rpc.entries.last().map(|entry| entry.log_id.index());
         if last.is_some() {
-            failpoints::pass(Failpoint::Replication);
+            failpoints::hit(Failpoint::Replication);
         }
         let (vote, committed) = (vote::<T>(&rpc.vote), rpc.leader_commit.as_ref().map(log_id::<T>));
-        let lease = &self.network.leases.own;
+        let lease = &self.network.leases.lease;
         lease.record_commit_sent(committed.map_or(0, |id| id.index));
-        let begun = lease.begin_request(vote.leader);
+        let sent_at = lease.begin_request(vote.leader);
         let request = Request::Append {
             vote,
             previous: rpc.prev_log_id.as_ref().map(log_id::<T>),
             committed,
             entries: rpc.entries.into_iter().map(log_entry::<T>).collect(),
-            wants_promise: begun.is_some(),
+            requests_promise: sent_at.is_some(),
         };
-        match self.ask(channel, request, RPCTypes::AppendEntries, ttl).await? {
+        match self.rpc(channel, request, RPCTypes::AppendEntries, ttl).await? {
             Response::AppendSuccess { promise_ms } => {
-                if let Some(begun) = begun.filter(|_| promise_ms > 0) {
+                if let Some(sent_at) = sent_at.filter(|_| promise_ms > 0) {
                     let promised = Duration::from_millis(promise_ms.into());
-                    lease.record_promise(self.to, vote.leader, begun, promised);
+                    lease.record_promise(self.to, vote.leader, sent_at, promised);
                 }
                 if let Some(last) = last {
                     self.network.traces.record_follower(self.to, last);
@@ -246,10 +243,12 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
                 Ok(AppendEntriesResponse::Success)
             }
             Response::AppendPartial(last) => {
-                Ok(AppendEntriesResponse::PartialSuccess(last.map(open_log_id::<T>)))
+                Ok(AppendEntriesResponse::PartialSuccess(last.map(to_openraft_log_id::<T>)))
             }
             Response::AppendConflict => Ok(AppendEntriesResponse::Conflict),
-            Response::AppendHigherVote(vote) => Ok(AppendEntriesResponse::HigherVote(open_vote::<T>(vote))),
+            Response::AppendHigherVote(vote) => {
+                Ok(AppendEntriesResponse::HigherVote(to_openraft_vote::<T>(vote)))
+            }
             _ => Err(self.unexpected(RPCTypes::AppendEntries, ttl)),
         }
     }
@@ -272,7 +271,7 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
     ) -> Result<VoteResponse<Cfg<T>>, RPCError<Cfg<T>>> {
         let last = rpc.last_log_id.as_ref().map(log_id::<T>);
         let request = Request::Vote { vote: vote::<T>(&rpc.vote), last, transfer: rpc.leadership_transfer };
-        self.ask_vote(request, option.hard_ttl()).await
+        self.request_vote(request, option.hard_ttl()).await
     }
 
     async fn pre_vote(
@@ -282,12 +281,12 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
     ) -> Result<VoteResponse<Cfg<T>>, RPCError<Cfg<T>>> {
         if !self.network.timer.has_expired(T::now()) {
             // openraft asks again after an election timeout, unless it hears from a leader.
-            return Ok(VoteResponse::new(open_vote::<T>(NO_VOTE), None, false));
+            return Ok(VoteResponse::new(to_openraft_vote::<T>(NO_VOTE), None, false));
         }
         let last = rpc.last_log_id.as_ref().map(log_id::<T>);
         let request =
             Request::PreVote { vote: vote::<T>(&rpc.vote), last, transfer: rpc.leadership_transfer };
-        self.ask_vote(request, option.hard_ttl()).await
+        self.request_vote(request, option.hard_ttl()).await
     }
 
     async fn full_snapshot(
@@ -299,13 +298,13 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
     ) -> Result<SnapshotResponse<Cfg<T>>, StreamingError<Cfg<T>>> {
         self.network
             .leases
-            .own
+            .lease
             .record_commit_sent(snapshot.meta.last_log_id.as_ref().map_or(0, |id| id.index()));
         let sending = std::pin::pin!(self.send_snapshot(vote::<T>(&sender), snapshot, option.hard_ttl()));
         let cancel = std::pin::pin!(cancel);
         match futures_util::future::select(sending, cancel).await {
             futures_util::future::Either::Left((Ok(vote), _)) => {
-                Ok(SnapshotResponse::new(open_vote::<T>(vote)))
+                Ok(SnapshotResponse::new(to_openraft_vote::<T>(vote)))
             }
             futures_util::future::Either::Left((Err(error), _)) => {
                 Err(StreamingError::Unreachable(Unreachable::new(&error)))
@@ -323,21 +322,21 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         let ttl = option.hard_ttl();
         let from = vote::<T>(rpc.from_leader());
         // The receiver treats this request as a release from its promise.
-        self.network.leases.own.relinquish(from.leader);
+        self.network.leases.lease.relinquish(from.leader);
         let request =
             Request::Transfer { from, to: *rpc.to_node_id(), last: rpc.last_log_id().map(log_id::<T>) };
-        match self.ask(Channel::Heartbeat, request, RPCTypes::TransferLeader, ttl).await? {
+        match self.rpc(Channel::Heartbeat, request, RPCTypes::TransferLeader, ttl).await? {
             Response::TransferAccepted => Ok(Ok(())),
             Response::TransferVoteChanged { expected, actual } => {
                 Ok(Err(openraft::raft::TransferLeaderError::VoteChanged {
-                    expected: open_vote::<T>(expected),
-                    actual: open_vote::<T>(actual),
+                    expected: to_openraft_vote::<T>(expected),
+                    actual: to_openraft_vote::<T>(actual),
                 }))
             }
             Response::TransferNotFlushed { expected, actual } => {
                 Ok(Err(openraft::raft::TransferLeaderError::LogNotFlushed {
-                    expected: expected.map(open_log_id::<T>),
-                    actual: actual.map(open_log_id::<T>),
+                    expected: expected.map(to_openraft_log_id::<T>),
+                    actual: actual.map(to_openraft_log_id::<T>),
                 }))
             }
             _ => Err(self.unexpected(RPCTypes::TransferLeader, ttl)),
@@ -346,6 +345,6 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
 }
 
 /// Wraps an error for which openraft has no type.
-pub(crate) fn any_error(what: impl std::fmt::Display) -> AnyError {
-    AnyError::error(what.to_string())
+pub(crate) fn any_error(message: impl std::fmt::Display) -> AnyError {
+    AnyError::error(message.to_string())
 }

@@ -2,11 +2,11 @@
 //!
 //! After each commit openraft makes a request without entries, the *commit notice*. If requests were simply
 //! sent sequentially, the next entry would wait for the response to the notice, and each write would take two
-//! round trips. But every request carries the commit index. So a notice is held back briefly, and the next
+//! round trips. But every request carries the commit index. So a notice is delayed briefly, and the next
 //! request replaces it, whether the notice was sent by then or not.
 //!
 //! openraft treats a response as proof that it was still the leader when it made the newest request that the
-//! response covers. Therefore only the response to the newest request is ever passed on.
+//! response covers. Therefore only the response to the newest request is ever forwarded.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -22,9 +22,9 @@ use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use super::network::Peer;
 use super::types::{Cfg, OLogId, Runtime};
 
-/// A commit notice waits for a request that replaces it: as long as two requests with entries take, but at least this long
-/// and at most a heartbeat interval. Busy nodes reply slowly, and so get few notices. Followers apply the last write of a
-/// series that much later.
+/// A commit notice is delayed for two append round trips, clamped between this value and the heartbeat
+/// interval, in case a request replaces it. Busy nodes reply slowly, and so get few notices. Followers apply
+/// the last write of a burst that much later.
 const NOTICE_DELAY_MIN: Duration = Duration::from_millis(2);
 
 type Append<T> = AppendEntriesRequest<Cfg<T>>;
@@ -41,13 +41,13 @@ pub(super) fn replicate<T: Runtime>(
         let (peer, mut requests, option, mut delay) = state?;
         let mut request = requests.next().await?;
         loop {
-            let last = last_of(&request);
+            let last = last_log_id(&request);
             let sent = match request.entries.is_empty() {
                 true => send_notice(peer, request, &mut requests, &option, delay).await,
                 false => {
-                    let began = T::now();
+                    let started = T::now();
                     let outcome = send(peer, request, &option).await;
-                    delay = (2 * (T::now() - began)).min(option.hard_ttl()).max(NOTICE_DELAY_MIN);
+                    delay = (2 * (T::now() - started)).min(option.hard_ttl()).max(NOTICE_DELAY_MIN);
                     Either::Left(outcome)
                 }
             };
@@ -63,12 +63,12 @@ pub(super) fn replicate<T: Runtime>(
 }
 
 /// Returns the id of the last entry that a follower has after it has accepted the request.
-fn last_of<T: Runtime>(request: &Append<T>) -> Option<OLogId<T>> {
+fn last_log_id<T: Runtime>(request: &Append<T>) -> Option<OLogId<T>> {
     request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)
 }
 
 async fn send<T: Runtime>(peer: &mut Peer<T>, request: Append<T>, option: &RPCOption) -> AppendOutcome<T> {
-    let (previous, last) = (request.prev_log_id, last_of(&request));
+    let (previous, last) = (request.prev_log_id, last_log_id(&request));
     Ok(peer.append_entries(request, option.clone()).await?.into_stream_result(previous, last))
 }
 

@@ -13,10 +13,10 @@ use openraft::{AsyncRuntime, ReadPolicy};
 use samyama_base::failpoints::{self, Failpoint};
 use tokio::sync::{Mutex, oneshot};
 
-use super::apply::meta_of;
+use super::apply::header_to_meta;
 use super::convert::*;
 use super::network::any_error;
-use super::snapshots::{Receiving, SnapshotData, SnapshotStore};
+use super::snapshots::{PartialSnapshot, SnapshotData, SnapshotStore};
 use super::types::*;
 use crate::lease::Leases;
 use crate::log::{EntryKind, Log, LogEntry, Vote};
@@ -32,12 +32,12 @@ const INSTALLATION_POLL_INTERVAL: Duration = Duration::from_secs(5);
 #[derive(Default)]
 enum Incoming {
     #[default]
-    Nothing,
-    Receiving(Receiving),
+    Idle,
+    Receiving(PartialSnapshot),
     /// All chunks have arrived. A task decodes and installs the snapshot, then sends the response.
     Installing {
         name: String,
-        answer: oneshot::Receiver<io::Result<Response>>,
+        response: oneshot::Receiver<io::Result<Response>>,
     },
 }
 
@@ -76,34 +76,34 @@ impl<T: Runtime> Server<T> {
         }
     }
 
-    pub(crate) async fn answer(&self, request: Request) -> Response {
+    pub(crate) async fn handle(&self, request: Request) -> Response {
         match self.try_handle(request).await {
-            Ok(answer) => answer,
-            Err(why) => Response::Rejected(why),
+            Ok(response) => response,
+            Err(reason) => Response::Rejected(reason),
         }
     }
 
     async fn try_handle(&self, request: Request) -> Result<Response, String> {
         match request {
-            Request::Append { vote, previous, committed, entries, wants_promise } => {
+            Request::Append { vote, previous, committed, entries, requests_promise } => {
                 // If the disk is full, entries are rejected here. Accepted entries must be written in order,
                 // so later votes would have to wait for space too.
-                if let Some(why) = self.shortage_for(&entries) {
-                    return Err(why.to_string());
+                if let Some(reason) = self.disk_full_reason_for(&entries) {
+                    return Err(reason.to_string());
                 }
-                let entries: io::Result<Vec<_>> = entries.into_iter().map(open_entry::<T>).collect();
+                let entries: io::Result<Vec<_>> = entries.into_iter().map(to_openraft_entry::<T>).collect();
                 let request = AppendEntriesRequest {
-                    vote: open_vote::<T>(vote),
-                    prev_log_id: previous.map(open_log_id::<T>),
+                    vote: to_openraft_vote::<T>(vote),
+                    prev_log_id: previous.map(to_openraft_log_id::<T>),
                     entries: entries.map_err(|error| error.to_string())?,
-                    leader_commit: committed.map(open_log_id::<T>),
+                    leader_commit: committed.map(to_openraft_log_id::<T>),
                 };
                 let promises = &self.leases.promises;
                 let before = promises.begin_request();
                 let response = self.raft.append_entries(request).await.map_err(|error| error.to_string())?;
                 Ok(match response {
-                    AppendEntriesResponse::Success if wants_promise => {
-                        let promised = promises.give::<T>(vote.leader, before);
+                    AppendEntriesResponse::Success if requests_promise => {
+                        let promised = promises.grant::<T>(vote.leader, before);
                         Response::AppendSuccess { promise_ms: promised.as_millis() as u32 }
                     }
                     AppendEntriesResponse::Success => Response::AppendSuccess { promise_ms: 0 },
@@ -112,7 +112,7 @@ impl<T: Runtime> Server<T> {
                     }
                     AppendEntriesResponse::Conflict => Response::AppendConflict,
                     AppendEntriesResponse::HigherVote(higher) => {
-                        Response::AppendHigherVote(vote_of::<T>(&higher))
+                        Response::AppendHigherVote(from_openraft_vote::<T>(&higher))
                     }
                 })
             }
@@ -120,14 +120,16 @@ impl<T: Runtime> Server<T> {
             Request::PreVote { vote, last, transfer } => self.handle_vote(vote, last, transfer, true).await,
             Request::Transfer { from, to, last } => self.handle_transfer(from, to, last).await,
             Request::SnapshotChunk(chunk) => self.receive(chunk).await.map_err(|error| error.to_string()),
-            Request::Space => Ok(Response::Space { has_space: self.log.shortage().is_none() }),
+            Request::DiskSpace => {
+                Ok(Response::DiskSpace { has_space: self.log.disk_full_reason().is_none() })
+            }
             // `Member::peer_handler` has handled it, because only the task for membership changes may do this.
-            Request::Moved { .. } => Err("address changes are not handled here".into()),
+            Request::UpdateAddress { .. } => Err("address changes are not handled here".into()),
             // `Member::peer_handler` has handled these, because they need node-wide state.
-            Request::Beat { .. }
+            Request::Heartbeat { .. }
             | Request::Report
             | Request::Crashing
-            | Request::Silence { .. }
+            | Request::LeaderTimeout { .. }
             | Request::Members { .. }
             | Request::Applied { .. }
             | Request::Fingerprint { .. } => Err("only single-group requests are handled here".into()),
@@ -143,14 +145,14 @@ impl<T: Runtime> Server<T> {
     }
 
     /// Returns the reason why these entries are rejected, if the disk is full. A new leader sends entries
-    /// that are here already, and its blank first entry, which fits into the reserved space. Linearizable
-    /// reads wait for that entry.
-    fn shortage_for(&self, entries: &[LogEntry]) -> Option<Arc<str>> {
-        self.log.shortage()?;
+    /// that this node already has, and its blank first entry, which fits into the reserved space.
+    /// Linearizable reads wait for that entry.
+    fn disk_full_reason_for(&self, entries: &[LogEntry]) -> Option<Arc<str>> {
+        self.log.disk_full_reason()?;
         let is_new = |entry: &LogEntry| self.log.id_at(entry.id.index) != Some(entry.id);
         let mut needing_space =
             entries.iter().filter(|entry| entry.kind != EntryKind::Blank && is_new(entry));
-        needing_space.find_map(|entry| self.log.shortage_for(&entry.payload, self.frees_space))
+        needing_space.find_map(|entry| self.log.disk_full_reason_for(&entry.payload, self.frees_space))
     }
 
     async fn handle_vote(
@@ -158,15 +160,16 @@ impl<T: Runtime> Server<T> {
         candidate: Vote,
         last: Option<crate::log::LogId>,
         transfer: bool,
-        is_trial: bool,
+        is_pre_vote: bool,
     ) -> Result<Response, String> {
-        let mut request = VoteRequest::new(open_vote::<T>(candidate), last.map(open_log_id::<T>));
+        let mut request =
+            VoteRequest::new(to_openraft_vote::<T>(candidate), last.map(to_openraft_log_id::<T>));
         request.leadership_transfer = transfer;
         let response =
-            if is_trial { self.raft.pre_vote(request).await } else { self.raft.vote(request).await };
+            if is_pre_vote { self.raft.pre_vote(request).await } else { self.raft.vote(request).await };
         let response = response.map_err(|error| error.to_string())?;
         Ok(Response::Vote {
-            vote: vote_of::<T>(&response.vote),
+            vote: from_openraft_vote::<T>(&response.vote),
             granted: response.vote_granted,
             last: response.last_log_id.as_ref().map(log_id::<T>),
         })
@@ -180,13 +183,14 @@ impl<T: Runtime> Server<T> {
     ) -> Result<Response, String> {
         // The leader relinquished its lease before sending this request.
         self.leases.promises.release(from.leader);
-        let request = TransferLeaderRequest::new(open_vote::<T>(from), to, last.map(open_log_id::<T>));
+        let request =
+            TransferLeaderRequest::new(to_openraft_vote::<T>(from), to, last.map(to_openraft_log_id::<T>));
         let response = self.raft.handle_transfer_leader(request).await.map_err(|error| error.to_string())?;
         Ok(match response {
             Ok(()) => Response::TransferAccepted,
             Err(TransferLeaderError::VoteChanged { expected, actual }) => Response::TransferVoteChanged {
-                expected: vote_of::<T>(&expected),
-                actual: vote_of::<T>(&actual),
+                expected: from_openraft_vote::<T>(&expected),
+                actual: from_openraft_vote::<T>(&actual),
             },
             Err(TransferLeaderError::LogNotFlushed { expected, actual }) => Response::TransferNotFlushed {
                 expected: expected.as_ref().map(log_id::<T>),
@@ -205,14 +209,14 @@ impl<T: Runtime> Server<T> {
         };
         let mut incoming = self.incoming.lock().await;
         let current = match std::mem::take(&mut *incoming) {
-            Incoming::Installing { name, answer } => {
-                let is_asked_for = name == chunk.name && chunk.offset == chunk.total;
-                *incoming = Incoming::Installing { name, answer };
-                let answer = self.installed(&mut incoming, chunk.total).await;
-                let is_over = matches!(*incoming, Incoming::Nothing);
-                return match answer {
-                    answer if is_asked_for => answer,
-                    _ if is_over => Err(io::Error::other("another snapshot was just installed")),
+            Incoming::Installing { name, response } => {
+                let is_poll = name == chunk.name && chunk.offset == chunk.total;
+                *incoming = Incoming::Installing { name, response };
+                let response = self.poll_installation(&mut incoming, chunk.total).await;
+                let is_finished = matches!(*incoming, Incoming::Idle);
+                return match response {
+                    response if is_poll => response,
+                    _ if is_finished => Err(io::Error::other("another snapshot was just installed")),
                     _ => Err(io::Error::other("another snapshot is being installed")),
                 };
             }
@@ -221,33 +225,33 @@ impl<T: Runtime> Server<T> {
                 other.discard()?;
                 store.receive(&chunk.name)?
             }
-            Incoming::Nothing => store.receive(&chunk.name)?,
+            Incoming::Idle => store.receive(&chunk.name)?,
         };
         let (offset, data) = (chunk.offset, chunk.data);
-        let current = offloaded::<T, _>(move || current.with(offset, &data)).await??;
+        let current = offloaded::<T, _>(move || current.append(offset, &data)).await??;
         if current.received() < chunk.total {
             let received = current.received();
             *incoming = Incoming::Receiving(current);
             return Ok(Response::SnapshotChunk { received });
         }
-        let (sender, answer) = oneshot::channel();
-        *incoming = Incoming::Installing { name: chunk.name, answer };
+        let (sender, response) = oneshot::channel();
+        *incoming = Incoming::Installing { name: chunk.name, response };
         let installation = install::<T>(self.raft.clone(), self.check, current, chunk.vote);
         // The receiver may have been dropped.
         drop(T::Rt::spawn(async move { drop(sender.send(installation.await)) }));
-        self.installed(&mut incoming, chunk.total).await
+        self.poll_installation(&mut incoming, chunk.total).await
     }
 
-    /// Waits a bounded time for the installation under way.
-    async fn installed(&self, incoming: &mut Incoming, total: u64) -> io::Result<Response> {
-        let Incoming::Installing { answer, .. } = incoming else {
+    /// Waits a bounded time for the installation in progress.
+    async fn poll_installation(&self, incoming: &mut Incoming, total: u64) -> io::Result<Response> {
+        let Incoming::Installing { response, .. } = incoming else {
             return Err(io::Error::other("no snapshot is being installed"));
         };
-        match T::Rt::timeout(INSTALLATION_POLL_INTERVAL, answer).await {
+        match T::Rt::timeout(INSTALLATION_POLL_INTERVAL, response).await {
             Err(_) => Ok(Response::SnapshotChunk { received: total }),
-            Ok(answer) => {
-                *incoming = Incoming::Nothing;
-                answer.unwrap_or_else(|_| Err(io::Error::other("the installation ended without a result")))
+            Ok(response) => {
+                *incoming = Incoming::Idle;
+                response.unwrap_or_else(|_| Err(io::Error::other("the installation ended without a result")))
             }
         }
     }
@@ -257,24 +261,24 @@ impl<T: Runtime> Server<T> {
 async fn install<T: Runtime>(
     raft: Raft<T>,
     check: Decode,
-    received: Receiving,
+    received: PartialSnapshot,
     leader: Vote,
 ) -> io::Result<Response> {
     // This is offloaded, because reading and flushing a large snapshot takes seconds.
-    let (file, head) = offloaded::<T, _>(move || {
-        failpoints::pass(Failpoint::SnapshotInstall);
+    let (file, header) = offloaded::<T, _>(move || {
+        failpoints::hit(Failpoint::SnapshotInstall);
         received.finish(check)
     })
     .await??;
     let snapshot = Snapshot {
-        meta: meta_of::<T>(&head)?,
+        meta: header_to_meta::<T>(&header)?,
         snapshot: SnapshotData { file: Some(file), is_received: true },
     };
-    let response = raft.install_full_snapshot(open_vote::<T>(leader), snapshot).await;
+    let response = raft.install_full_snapshot(to_openraft_vote::<T>(leader), snapshot).await;
     let response = response.map_err(|error| io::Error::other(any_error(error)))?;
-    Ok(Response::SnapshotDone { vote: vote_of::<T>(&response.vote) })
+    Ok(Response::SnapshotDone { vote: from_openraft_vote::<T>(&response.vote) })
 }
 
-fn vote_of<T: Runtime>(open: &OVote<T>) -> Vote {
-    vote::<T>(open)
+fn from_openraft_vote<T: Runtime>(raw: &OVote<T>) -> Vote {
+    vote::<T>(raw)
 }

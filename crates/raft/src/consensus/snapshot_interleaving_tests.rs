@@ -7,9 +7,9 @@ use std::io::{self, Read};
 
 use bytes::Bytes;
 
-use super::snapshot_head::SnapshotHead;
+use super::snapshot_header::SnapshotHeader;
 use super::snapshots::SnapshotStore;
-use crate::disk::world::{Image, World, crash_states};
+use crate::disk::memory_fs::{Image, MemoryFs, crash_states};
 use crate::log::LogId;
 use crate::threads::scheduler::{draw, explore};
 use crate::threads::spawn_thread;
@@ -17,13 +17,13 @@ use crate::{Leadership, StagedState};
 
 const CONTENT: [u8; 100] = [5; 100];
 
-fn open(world: &World) -> SnapshotStore {
-    SnapshotStore::open(world.disk("snapshots"), [9; 16]).unwrap()
+fn open(memory_fs: &MemoryFs) -> SnapshotStore {
+    SnapshotStore::open(memory_fs.disk("snapshots"), [9; 16]).unwrap()
 }
 
-fn head(index: u64) -> SnapshotHead {
+fn header(index: u64) -> SnapshotHeader {
     let last = Some(LogId { leader: Leadership { term: 3, node: 1 }, index });
-    SnapshotHead { last, membership_id: last, membership: Bytes::new(), ids_max: 3 }
+    SnapshotHeader { last, membership_id: last, membership: Bytes::new(), ids_max: 3 }
 }
 
 fn decode(input: &mut dyn Read) -> io::Result<StagedState> {
@@ -34,57 +34,57 @@ fn decode(input: &mut dyn Read) -> io::Result<StagedState> {
 }
 
 fn build(store: &SnapshotStore, index: u64) -> io::Result<()> {
-    store.write(&head(index), |out| out.write_all(&CONTENT)).map(drop)
+    store.write(&header(index), |out| out.write_all(&CONTENT)).map(drop)
 }
 
 fn receive(store: &SnapshotStore, index: u64) -> io::Result<()> {
-    let sent = open(&World::default()).write(&head(index), |out| out.write_all(&CONTENT))?;
+    let sent = open(&MemoryFs::default()).write(&header(index), |out| out.write_all(&CONTENT))?;
     store.copy(&sent)?.finish(decode).map(drop)
 }
 
 /// Reads the newest snapshot, and returns its index.
 fn read_newest(store: &SnapshotStore) -> Option<u64> {
-    let (file, head) = store.newest().unwrap()?;
+    let (file, header) = store.newest().unwrap()?;
     file.decode(decode).unwrap();
-    head.last.map(|id| id.index)
+    header.last.map(|id| id.index)
 }
 
 #[test]
-fn snapshots_are_built_received_and_read_at_the_same_time() {
+fn snapshots_are_built_received_and_read_concurrently() {
     explore(300, || {
-        let world = World::default();
-        let store = open(&world);
+        let memory_fs = MemoryFs::default();
+        let store = open(&memory_fs);
         build(&store, 1).unwrap();
-        let threads = [build, receive].map(|make| {
+        let threads = [build, receive].map(|create| {
             let (store, first) = (store.clone(), 2 + draw(3));
             let last = first + draw(3);
             spawn_thread("snapshots", move || {
-                (first..=last).try_for_each(|index| make(&store, index)).map(|()| last)
+                (first..=last).try_for_each(|index| create(&store, index)).map(|()| last)
             })
         });
         let seen: Vec<_> = (0..3).map(|_| read_newest(&store).unwrap()).collect();
         assert!(seen.is_sorted(), "the newest snapshot regressed: {seen:?}");
         let newest = threads.map(|thread| thread.unwrap().join().unwrap().unwrap()).into_iter().max();
         assert_eq!(read_newest(&store), newest);
-        assert_eq!(world.live().names().len(), 2, "{:?}", world.live().names());
+        assert_eq!(memory_fs.live().names().len(), 2, "{:?}", memory_fs.live().names());
     });
 }
 
 #[test]
-fn the_threads_of_a_closed_group_leave_its_snapshots_alone() {
+fn a_closed_store_no_longer_modifies_its_directory() {
     explore(150, || {
-        let world = World::default();
-        let (old, make) = (open(&world), [build, receive][draw(2) as usize]);
-        let same = old.clone();
+        let memory_fs = MemoryFs::default();
+        let (old, create) = (open(&memory_fs), [build, receive][draw(2) as usize]);
+        let handle = old.clone();
         // Closing the group does not join this thread, and its result is ignored.
-        let thread = spawn_thread("snapshots", move || drop(make(&same, 5))).unwrap();
+        let thread = spawn_thread("snapshots", move || drop(create(&handle, 5))).unwrap();
         old.close();
-        let store = open(&world);
-        make(&store, 5).unwrap();
+        let store = open(&memory_fs);
+        create(&store, 5).unwrap();
         thread.join().unwrap();
         assert_eq!(read_newest(&store), Some(5));
-        crash_states(&Image::default(), &world.calls(), |_, image| {
-            read_newest(&open(&World::after(image)));
+        crash_states(&Image::default(), &memory_fs.calls(), |_, image| {
+            read_newest(&open(&MemoryFs::from_image(image)));
         });
     });
 }

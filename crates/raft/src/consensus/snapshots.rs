@@ -14,7 +14,7 @@ use std::io::{self, Read, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::snapshot_head::{SnapshotHead, read_head, write_head};
+use super::snapshot_header::{SnapshotHeader, read_header, write_header};
 use crate::disk::{Disk, DiskFile};
 use crate::threads::{Mutex, MutexGuard};
 use crate::{Decode, StagedState};
@@ -22,7 +22,7 @@ use crate::{Decode, StagedState};
 /// The prefix of a peer's error when a fully received snapshot cannot be read.
 pub(crate) const RECEIVED_CORRUPT: &str = "the received snapshot is corrupt";
 
-/// The content of a snapshot as openraft passes it on.
+/// The snapshot data passed through openraft.
 pub struct SnapshotData {
     /// None for a node without a disk.
     pub(crate) file: Option<SnapshotFile>,
@@ -51,8 +51,8 @@ pub(crate) struct SnapshotStore {
     is_closed: Arc<Mutex<bool>>,
 }
 
-/// A snapshot that arrives in chunks, in order. It counts as a snapshot only after [`Receiving::finish`].
-pub(crate) struct Receiving {
+/// A snapshot that arrives in chunks, in order. It counts as a snapshot only after [`PartialSnapshot::finish`].
+pub(crate) struct PartialSnapshot {
     store: SnapshotStore,
     name: String,
     content: Arc<dyn DiskFile>,
@@ -95,8 +95,8 @@ impl SnapshotStore {
     }
 
     /// Returns the file name for a snapshot with this header.
-    fn name(head: &SnapshotHead) -> String {
-        let (index, term) = head.last.map_or((0, 0), |id| (id.index, id.leader.term));
+    fn name(header: &SnapshotHeader) -> String {
+        let (index, term) = header.last.map_or((0, 0), |id| (id.index, id.leader.term));
         format!("snap-{index:016x}-{term:016x}")
     }
 
@@ -112,21 +112,21 @@ impl SnapshotStore {
     /// fails, the unfinished file is removed, so that it does not use up disk space.
     pub(crate) fn write(
         &self,
-        head: &SnapshotHead,
+        header: &SnapshotHeader,
         content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> io::Result<SnapshotFile> {
-        let name = Self::name(head);
+        let name = Self::name(header);
         let temporary = format!("{name}.tmp");
         let file = self.create(&temporary)?;
-        let mut out = Sequential { file: Arc::clone(&file), offset: 0, buffer: Vec::new(), unsynced: 0 };
-        let written = write_head(head, &self.cluster, &mut out)
+        let mut out = SnapshotOutput { file: Arc::clone(&file), offset: 0, buffer: Vec::new(), unsynced: 0 };
+        let written = write_header(header, &self.cluster, &mut out)
             .and_then(|()| content(&mut out))
             .and_then(|()| out.finish())
             .and_then(|()| self.publish(&temporary, &name));
         match written {
             Ok(()) => Ok(SnapshotFile { name, content: file, store: self.clone() }),
             Err(error) => {
-                // The caller needs the first error, not one from cleaning up.
+                // Report the original error, not a cleanup error.
                 let _ = self.remove_if_exists(&temporary);
                 Err(io::Error::new(error.kind(), format!("{}: {error}", self.disk.describe(&temporary))))
             }
@@ -173,55 +173,55 @@ impl SnapshotStore {
     }
 
     /// Returns the newest snapshot and its header.
-    pub(crate) fn newest(&self) -> io::Result<Option<(SnapshotFile, SnapshotHead)>> {
+    pub(crate) fn newest(&self) -> io::Result<Option<(SnapshotFile, SnapshotHeader)>> {
         let file = {
             // Opening would create a file that another thread has just removed.
             let _names = self.lock()?;
             let Some(name) = self.names()?.into_iter().next() else { return Ok(None) };
             SnapshotFile { content: self.disk.open(&name)?, name, store: self.clone() }
         };
-        let head = file.head()?;
-        Ok(Some((file, head)))
+        let header = file.header()?;
+        Ok(Some((file, header)))
     }
 
     /// Reads the header of the file `name`, and checks that it matches this cluster and the name.
-    fn read_head(&self, name: &str, input: &mut dyn Read) -> io::Result<SnapshotHead> {
-        let (cluster, head) = read_head(input)?;
-        let corrupt = |what: String| Err(io::Error::new(io::ErrorKind::InvalidData, what));
+    fn read_header(&self, name: &str, input: &mut dyn Read) -> io::Result<SnapshotHeader> {
+        let (cluster, header) = read_header(input)?;
+        let corrupt = |message: String| Err(io::Error::new(io::ErrorKind::InvalidData, message));
         if cluster != self.cluster {
             return corrupt("it belongs to another cluster".into());
         }
-        if Self::name(&head) != name {
-            return corrupt(format!("it was renamed: its header identifies it as {}", Self::name(&head)));
+        if Self::name(&header) != name {
+            return corrupt(format!("it was renamed: its header identifies it as {}", Self::name(&header)));
         }
-        Ok(head)
+        Ok(header)
     }
 
     /// Returns whether the file belongs to this store.
-    pub(crate) fn is_own(&self, file: &SnapshotFile) -> bool {
+    pub(crate) fn owns(&self, file: &SnapshotFile) -> bool {
         Arc::ptr_eq(&self.disk, &file.store.disk)
     }
 
     /// Starts to receive a snapshot from a peer.
     ///
     /// # Errors
-    /// When the name is not that of a snapshot, or the disk fails.
-    pub(crate) fn receive(&self, name: &str) -> io::Result<Receiving> {
+    /// When the name is invalid, or the disk fails.
+    pub(crate) fn receive(&self, name: &str) -> io::Result<PartialSnapshot> {
         if !name.starts_with("snap-") || name.contains(['/', '.']) {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "invalid snapshot name"));
         }
         let receiving = format!("{name}.recv");
         let content = self.create(&receiving)?;
-        Ok(Receiving { store: self.clone(), name: name.to_owned(), content, received: 0, unsynced: 0 })
+        Ok(PartialSnapshot { store: self.clone(), name: name.to_owned(), content, received: 0, unsynced: 0 })
     }
 
     /// Copies a snapshot from another store. The copy still has to be finished.
     ///
     /// # Errors
     /// Any I/O error.
-    pub(crate) fn copy(&self, file: &SnapshotFile) -> io::Result<Receiving> {
+    pub(crate) fn copy(&self, file: &SnapshotFile) -> io::Result<PartialSnapshot> {
         let (mut receiving, len) = (self.receive(&file.name)?, file.content.len()?);
-        let mut chunk = vec![0; Sequential::CHUNK_BYTES];
+        let mut chunk = vec![0; SnapshotOutput::CHUNK_BYTES];
         while receiving.received < len {
             let count = chunk.len().min((len - receiving.received) as usize);
             file.content.read_exact_at(&mut chunk[..count], receiving.received)?;
@@ -236,9 +236,9 @@ impl SnapshotFile {
     ///
     /// # Errors
     /// When the snapshot is corrupt.
-    pub(crate) fn head(&self) -> io::Result<SnapshotHead> {
-        let mut input = SnapshotInput::of(&self.content)?;
-        self.store.read_head(&self.name, &mut input).map_err(|error| self.reject(input.offset, error))
+    pub(crate) fn header(&self) -> io::Result<SnapshotHeader> {
+        let mut input = SnapshotInput::new(&self.content)?;
+        self.store.read_header(&self.name, &mut input).map_err(|error| self.reject(input.offset, error))
     }
 
     /// Reads and verifies the state in the snapshot.
@@ -246,15 +246,15 @@ impl SnapshotFile {
     /// # Errors
     /// When the snapshot is corrupt.
     pub(crate) fn decode(&self, decode: Decode) -> io::Result<StagedState> {
-        let mut input = SnapshotInput::of(&self.content)?;
-        let head = self.store.read_head(&self.name, &mut input);
-        let decoded = head.and_then(|_| decode(&mut input));
+        let mut input = SnapshotInput::new(&self.content)?;
+        let header = self.store.read_header(&self.name, &mut input);
+        let decoded = header.and_then(|_| decode(&mut input));
         decoded.map_err(|error| self.reject(input.offset, error))
     }
 
     /// Writes the whole file, unchecked.
     pub(crate) fn copy_to(&self, out: &mut dyn Write) -> io::Result<()> {
-        io::copy(&mut SnapshotInput::of(&self.content)?, out).map(drop)
+        io::copy(&mut SnapshotInput::new(&self.content)?, out).map(drop)
     }
 
     /// Removes the file.
@@ -287,7 +287,7 @@ impl SnapshotFile {
     }
 }
 
-impl Receiving {
+impl PartialSnapshot {
     pub(crate) fn name(&self) -> &str {
         &self.name
     }
@@ -298,11 +298,11 @@ impl Receiving {
 
     /// Adds the next chunk. If it does not follow the last one, or the disk fails, the whole snapshot is
     /// discarded.
-    pub(crate) fn with(mut self, offset: u64, chunk: &[u8]) -> io::Result<Self> {
+    pub(crate) fn append(mut self, offset: u64, chunk: &[u8]) -> io::Result<Self> {
         match self.put(offset, chunk) {
             Ok(()) => Ok(self),
             Err(error) => {
-                // The caller needs the first error, not one from cleaning up.
+                // Report the original error, not a cleanup error.
                 let _ = self.discard();
                 Err(error)
             }
@@ -316,7 +316,7 @@ impl Receiving {
         self.content.write_all_at(chunk, offset)?;
         self.received += chunk.len() as u64;
         self.unsynced += chunk.len();
-        if self.unsynced >= Sequential::SYNC_BYTES {
+        if self.unsynced >= SnapshotOutput::SYNC_BYTES {
             self.content.sync_data()?;
             self.unsynced = 0;
         }
@@ -336,7 +336,7 @@ impl Receiving {
     ///
     /// # Errors
     /// When the snapshot is corrupt, or the disk fails.
-    pub(crate) fn finish(self, decode: Decode) -> io::Result<(SnapshotFile, SnapshotHead)> {
+    pub(crate) fn finish(self, decode: Decode) -> io::Result<(SnapshotFile, SnapshotHeader)> {
         let receiving = format!("{}.recv", self.name);
         let finished = self.read(decode).and_then(|decoded| {
             self.content.sync_data()?;
@@ -344,42 +344,42 @@ impl Receiving {
             Ok(decoded)
         });
         match finished {
-            Ok(head) => {
-                let Receiving { store, name, content, .. } = self;
-                Ok((SnapshotFile { name, content, store }, head))
+            Ok(header) => {
+                let PartialSnapshot { store, name, content, .. } = self;
+                Ok((SnapshotFile { name, content, store }, header))
             }
             Err(error) => {
-                // The caller needs the first error, not one from cleaning up.
+                // Report the original error, not a cleanup error.
                 let _ = self.discard();
                 Err(error)
             }
         }
     }
 
-    fn read(&self, decode: Decode) -> io::Result<SnapshotHead> {
-        let mut input = SnapshotInput::of(&self.content)?;
-        let head = self.store.read_head(&self.name, &mut input);
-        let decoded = head.and_then(|head| decode(&mut input).map(|_| head));
+    fn read(&self, decode: Decode) -> io::Result<SnapshotHeader> {
+        let mut input = SnapshotInput::new(&self.content)?;
+        let header = self.store.read_header(&self.name, &mut input);
+        let decoded = header.and_then(|header| decode(&mut input).map(|_| header));
         decoded.map_err(|error| {
             let (file, offset) = (self.store.disk.describe(&self.name), input.offset);
             let is_corrupt =
                 matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof);
-            let what = if is_corrupt { RECEIVED_CORRUPT } else { "could not read the received snapshot" };
-            io::Error::new(error.kind(), format!("{what}: {file}, before offset {offset}: {error}"))
+            let message = if is_corrupt { RECEIVED_CORRUPT } else { "could not read the received snapshot" };
+            io::Error::new(error.kind(), format!("{message}: {file}, before offset {offset}: {error}"))
         })
     }
 }
 
-/// Writes a file from start to end in large chunks. It syncs regularly, because a large write-back would
-/// delay the log's flushes.
-struct Sequential {
+/// Writes a file sequentially in large chunks. It syncs regularly, because a large write-back would delay the
+/// log's flushes.
+struct SnapshotOutput {
     file: Arc<dyn DiskFile>,
     offset: u64,
     buffer: Vec<u8>,
     unsynced: usize,
 }
 
-impl Sequential {
+impl SnapshotOutput {
     const CHUNK_BYTES: usize = 1 << 20;
     const SYNC_BYTES: usize = 2 << 20;
 
@@ -401,7 +401,7 @@ impl Sequential {
     }
 }
 
-impl Write for Sequential {
+impl Write for SnapshotOutput {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         // A large record is not copied as a whole.
         let bytes = &bytes[..bytes.len().min(Self::CHUNK_BYTES)];
@@ -417,7 +417,7 @@ impl Write for Sequential {
     }
 }
 
-/// Reads a file from start to end in large chunks, and knows the current offset.
+/// Reads a file sequentially in large chunks, and tracks the offset.
 struct SnapshotInput {
     file: Arc<dyn DiskFile>,
     len: u64,
@@ -428,7 +428,7 @@ struct SnapshotInput {
 }
 
 impl SnapshotInput {
-    fn of(file: &Arc<dyn DiskFile>) -> io::Result<SnapshotInput> {
+    fn new(file: &Arc<dyn DiskFile>) -> io::Result<SnapshotInput> {
         Ok(SnapshotInput { len: file.len()?, file: Arc::clone(file), offset: 0, chunk: Vec::new(), used: 0 })
     }
 }
@@ -436,7 +436,7 @@ impl SnapshotInput {
 impl Read for SnapshotInput {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.used == self.chunk.len() {
-            self.chunk.resize((Sequential::CHUNK_BYTES as u64).min(self.len - self.offset) as usize, 0);
+            self.chunk.resize((SnapshotOutput::CHUNK_BYTES as u64).min(self.len - self.offset) as usize, 0);
             self.file.read_exact_at(&mut self.chunk, self.offset)?;
             self.used = 0;
         }
@@ -456,13 +456,13 @@ mod tests {
 
     use super::*;
     use crate::Leadership;
-    use crate::disk::world::{Image, World, crash_states, describe};
+    use crate::disk::memory_fs::{Image, MemoryFs, crash_states, describe};
     use crate::log::LogId;
 
-    fn head(index: u64) -> SnapshotHead {
+    fn header(index: u64) -> SnapshotHeader {
         let id = LogId { leader: Leadership { term: 3, node: 1 }, index };
         let membership = Bytes::from_static(b"members");
-        SnapshotHead { last: Some(id), membership_id: Some(id), membership, ids_max: 3 }
+        SnapshotHeader { last: Some(id), membership_id: Some(id), membership, ids_max: 3 }
     }
 
     /// Content with a checksum, like the state machine's: the bytes, then their CRC32C.
@@ -483,26 +483,27 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_leaves_the_old_snapshot_or_the_new_one_whole() {
-        let (world, other) = (World::default(), World::default());
-        let store = SnapshotStore::open(world.disk("snapshots"), [9; 16]).unwrap();
-        store.write(&head(5), write_content).unwrap();
-        let before = world.live();
-        let from_start = world.call_count();
+    fn a_crash_leaves_the_old_or_the_new_snapshot_intact() {
+        let (memory_fs, other) = (MemoryFs::default(), MemoryFs::default());
+        let store = SnapshotStore::open(memory_fs.disk("snapshots"), [9; 16]).unwrap();
+        store.write(&header(5), write_content).unwrap();
+        let before = memory_fs.live();
+        let from_start = memory_fs.call_count();
         // One snapshot is written here, and one comes from a peer.
-        store.write(&head(9), write_content).unwrap();
-        let foreign = SnapshotStore::open(other.disk("there"), [9; 16])
+        store.write(&header(9), write_content).unwrap();
+        let foreign = SnapshotStore::open(other.disk("peer"), [9; 16])
             .unwrap()
-            .write(&head(12), write_content)
+            .write(&header(12), write_content)
             .unwrap();
         store.copy(&foreign).unwrap().finish(decode).unwrap();
         let (mut states, mut seen) = (0, std::collections::BTreeSet::new());
-        crash_states(&before, &world.calls()[from_start..], |_, image| {
-            let store = SnapshotStore::open(World::after(image.clone()).disk("snapshots"), [9; 16]).unwrap();
-            let (file, head) =
+        crash_states(&before, &memory_fs.calls()[from_start..], |_, image| {
+            let store =
+                SnapshotStore::open(MemoryFs::from_image(image.clone()).disk("snapshots"), [9; 16]).unwrap();
+            let (file, header) =
                 store.newest().unwrap().unwrap_or_else(|| panic!("none: {}", describe(&image)));
             file.decode(decode).unwrap_or_else(|error| panic!("{}: {error}", describe(&image)));
-            seen.insert(head.last.unwrap().index);
+            seen.insert(header.last.unwrap().index);
             let rest = store.disk.list().unwrap();
             assert!(rest.iter().all(|name| !name.contains('.')), "unfinished files remain: {rest:?}");
             states += 1;
@@ -511,43 +512,47 @@ mod tests {
     }
 
     #[test]
-    fn every_flipped_bit_and_every_length_is_rejected_by_name_and_offset() {
-        let world = World::default();
-        let file =
-            SnapshotStore::open(world.disk("s"), [9; 16]).unwrap().write(&head(7), write_content).unwrap();
-        let image = world.live();
-        let whole = image.content("s", &file.name).unwrap().clone();
-        let rejected = |content: Vec<u8>, what: &str| {
+    fn bit_flips_and_truncation_are_reported_with_file_and_offset() {
+        let memory_fs = MemoryFs::default();
+        let file = SnapshotStore::open(memory_fs.disk("s"), [9; 16])
+            .unwrap()
+            .write(&header(7), write_content)
+            .unwrap();
+        let image = memory_fs.live();
+        let original = image.content("s", &file.name).unwrap().clone();
+        let rejected = |content: Vec<u8>, message: &str| {
             let mut image = Image::default();
             image.put("s", &file.name, content);
-            let store = SnapshotStore::open(World::after(image).disk("s"), [9; 16]).unwrap();
+            let store = SnapshotStore::open(MemoryFs::from_image(image).disk("s"), [9; 16]).unwrap();
             let newest = store.newest().map(Option::unwrap);
             let error =
-                newest.and_then(|(file, _)| file.decode(decode)).err().unwrap_or_else(|| panic!("{what}"));
+                newest.and_then(|(file, _)| file.decode(decode)).err().unwrap_or_else(|| panic!("{message}"));
             let error = error.to_string();
-            assert!(error.contains(&file.name) && error.contains("offset"), "{what}: {error}");
+            assert!(error.contains(&file.name) && error.contains("offset"), "{message}: {error}");
         };
-        for bit in 0..whole.len() * 8 {
-            let mut content = whole.clone();
+        for bit in 0..original.len() * 8 {
+            let mut content = original.clone();
             content[bit / 8] ^= 1 << (bit % 8);
             rejected(content, &format!("bit {bit} flipped"));
         }
-        for len in 0..whole.len() {
-            rejected(whole[..len].to_vec(), &format!("cut at {len}"));
+        for len in 0..original.len() {
+            rejected(original[..len].to_vec(), &format!("truncated at {len}"));
         }
     }
 
     #[test]
     fn another_clusters_snapshot_and_a_renamed_one_are_rejected() {
-        let world = World::default();
-        let file =
-            SnapshotStore::open(world.disk("s"), [9; 16]).unwrap().write(&head(7), write_content).unwrap();
+        let memory_fs = MemoryFs::default();
+        let file = SnapshotStore::open(memory_fs.disk("s"), [9; 16])
+            .unwrap()
+            .write(&header(7), write_content)
+            .unwrap();
         let error =
-            SnapshotStore::open(world.disk("s"), [8; 16]).unwrap().newest().err().unwrap().to_string();
+            SnapshotStore::open(memory_fs.disk("s"), [8; 16]).unwrap().newest().err().unwrap().to_string();
         assert!(error.contains("another cluster") && error.contains(&file.name), "{error}");
-        world.disk("s").rename(&file.name, "snap-0000000000000008-0000000000000003").unwrap();
+        memory_fs.disk("s").rename(&file.name, "snap-0000000000000008-0000000000000003").unwrap();
         let error =
-            SnapshotStore::open(world.disk("s"), [9; 16]).unwrap().newest().err().unwrap().to_string();
+            SnapshotStore::open(memory_fs.disk("s"), [9; 16]).unwrap().newest().err().unwrap().to_string();
         assert!(
             error.contains("it was renamed: its header identifies it as snap-0000000000000007-"),
             "{error}"
@@ -555,17 +560,17 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_without_space_leaves_nothing_behind() {
-        let world = World::default();
-        let store = SnapshotStore::open(world.disk("s"), [9; 16]).unwrap();
-        store.write(&head(5), write_content).unwrap();
-        world.set_capacity(Some(world.used() + 1_000));
-        let error = store.write(&head(6), write_content).err().unwrap();
+    fn a_full_disk_leaves_no_partial_snapshot() {
+        let memory_fs = MemoryFs::default();
+        let store = SnapshotStore::open(memory_fs.disk("s"), [9; 16]).unwrap();
+        store.write(&header(5), write_content).unwrap();
+        memory_fs.set_capacity(Some(memory_fs.used() + 1_000));
+        let error = store.write(&header(6), write_content).err().unwrap();
         assert_eq!(error.kind(), io::ErrorKind::StorageFull);
         assert!(error.to_string().contains("s/snap-0000000000000006"), "{error}");
         assert_eq!(store.disk.list().unwrap().len(), 1, "a half-written snapshot takes space from the log");
-        world.set_capacity(None);
-        store.write(&head(6), write_content).unwrap();
+        memory_fs.set_capacity(None);
+        store.write(&header(6), write_content).unwrap();
         assert_eq!(store.newest().unwrap().unwrap().1.last.unwrap().index, 6);
     }
 }

@@ -1,4 +1,4 @@
-//! The log behind openraft's storage traits.
+//! Adapts the log to openraft's storage traits.
 //!
 //! openraft's core task runs this code. Nothing in it blocks, except that `save_vote` has to wait for the
 //! disk, and until this node's promise not to vote has expired ([`crate::lease`]).
@@ -51,11 +51,11 @@ impl<T: Runtime> LogStore<T> {
         while let Some(part) = read.next_part() {
             read.add(offloaded::<T, _>(move || part.run()).await??)?;
         }
-        read.finish().into_iter().map(open_entry::<T>).collect()
+        read.finish().into_iter().map(to_openraft_entry::<T>).collect()
     }
 }
 
-fn range_of(range: &impl RangeBounds<u64>) -> Range<u64> {
+fn to_range(range: &impl RangeBounds<u64>) -> Range<u64> {
     let start = match range.start_bound() {
         Bound::Included(index) => *index,
         Bound::Excluded(index) => index + 1,
@@ -74,11 +74,11 @@ impl<T: Runtime> RaftLogReader<Cfg<T>> for LogStore<T> {
         &mut self,
         range: RB,
     ) -> Result<Vec<OEntry<T>>, io::Error> {
-        self.read(range_of(&range), usize::MAX).await
+        self.read(to_range(&range), usize::MAX).await
     }
 
     async fn read_vote(&mut self) -> Result<Option<OVote<T>>, io::Error> {
-        Ok(self.log.vote().map(open_vote::<T>))
+        Ok(self.log.vote().map(to_openraft_vote::<T>))
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<OEntry<T>>, io::Error> {
@@ -92,7 +92,7 @@ impl<T: Runtime> RaftLogReader<Cfg<T>> for LogStore<T> {
         range: RB,
     ) -> impl Stream<Item = io::Result<OEntry<T>>> + OptionalSend {
         let store = self.clone();
-        let chunks = stream::try_unfold(range_of(&range), move |range| {
+        let chunks = stream::try_unfold(to_range(&range), move |range| {
             let store = store.clone();
             async move {
                 let entries = store.read(range.clone(), APPEND_BYTES_MAX).await?;
@@ -108,10 +108,10 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<Cfg<T>>, io::Error> {
-        let (purged, last) = self.log.ends();
+        let (purged, last) = self.log.bounds();
         Ok(LogState {
-            last_purged_log_id: purged.map(open_log_id::<T>),
-            last_log_id: last.map(open_log_id::<T>),
+            last_purged_log_id: purged.map(to_openraft_log_id::<T>),
+            last_log_id: last.map(to_openraft_log_id::<T>),
         })
     }
 
@@ -120,7 +120,7 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
     }
 
     async fn save_vote(&mut self, new: &OVote<T>) -> Result<(), io::Error> {
-        self.leases.own.record_vote(vote::<T>(new).leader);
+        self.leases.lease.record_vote(vote::<T>(new).leader);
         // A committed vote belongs to a leader that was elected already.
         if !new.committed {
             self.leases.promises.wait_to_vote::<T>().await;
@@ -143,7 +143,7 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
     }
 
     async fn read_committed(&mut self) -> Result<Option<OLogId<T>>, io::Error> {
-        Ok(self.log.committed().map(open_log_id::<T>))
+        Ok(self.log.committed().map(to_openraft_log_id::<T>))
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<Cfg<T>>) -> Result<(), io::Error>
@@ -151,22 +151,22 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
         I: IntoIterator<Item = OEntry<T>> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        failpoints::pass(Failpoint::Consensus);
-        let note = |entry: OEntry<T>| {
+        failpoints::hit(Failpoint::Consensus);
+        let convert = |entry: OEntry<T>| {
             if let EntryPayload::Membership(membership) = &entry.payload {
                 self.cluster_membership.record_known(membership);
-                self.leases.own.record_membership(log_id::<T>(&entry.log_id));
+                self.leases.lease.record_membership(log_id::<T>(&entry.log_id));
             }
             log_entry::<T>(entry)
         };
-        let entries: Vec<_> = entries.into_iter().map(note).collect();
-        let ends = entries.first().zip(entries.last()).map(|(first, last)| (first.id, last.id));
-        if let Some((first, last)) = ends {
+        let entries: Vec<_> = entries.into_iter().map(convert).collect();
+        let bounds = entries.first().zip(entries.last()).map(|(first, last)| (first.id, last.id));
+        if let Some((first, last)) = bounds {
             self.traces.record_appended(first.index, last.index, last.leader.term);
         }
         let traces = Arc::clone(&self.traces);
         let callback = FlushCallback::new(move |outcome| {
-            if let (Some((_, last)), Ok(())) = (ends, &outcome) {
+            if let (Some((_, last)), Ok(())) = (bounds, &outcome) {
                 traces.record_flushed(last.index);
             }
             callback.io_completed(outcome.map_err(io::Error::other));

@@ -1,5 +1,4 @@
-//! Runs openraft's test suite for storage on the log in disk, with segments of 4 KiB, on the log in memory,
-//! and on the log in RocksDB.
+//! Runs openraft's storage test suite against the file (4 KiB segments), in-memory and RocksDB backends.
 #![allow(clippy::unwrap_used)]
 
 use std::io::{self, Read, Write};
@@ -85,7 +84,7 @@ impl StoreBuilder<Cfg<Tokio>, LogStore<Tokio>, Machine<Tokio>, TempDir> for Suit
             Kind::RocksDb => {
                 let path = directory.path().join("log");
                 let (found, backend) = crate::log::rocks::RocksLog::open(&path, &[7; 24], true, 100).unwrap();
-                let (node, writer) = crate::log::NodeLog::over(found, Box::new(backend), 100);
+                let (node, writer) = crate::log::NodeLog::with_backend(found, Box::new(backend), 100);
                 writer.spawn();
                 node.group(crate::GroupId::SYSTEM).unwrap()
             }
@@ -96,14 +95,14 @@ impl StoreBuilder<Cfg<Tokio>, LogStore<Tokio>, Machine<Tokio>, TempDir> for Suit
         let cluster_membership =
             Arc::new(ClusterMembership::new(identity, Arc::new(KnownPeers::load(None).unwrap())));
         let snapshots = Some(SnapshotStore::open(disk, [7; 16]).unwrap());
-        let (inner, starting) = (Box::new(LastIndex(0)), Arc::default());
+        let (inner, startup) = (Box::new(LastIndex(0)), Arc::default());
         let traces = Arc::new(EntryTraces::new(Tokio::now));
         let machine = Machine::open(
             inner,
             snapshots,
             applied,
             Arc::clone(&cluster_membership),
-            starting,
+            startup,
             Arc::clone(&traces),
         )
         .unwrap();
@@ -119,17 +118,17 @@ fn run(kind: Kind) {
 }
 
 #[test]
-fn the_log_on_disk_passes_the_suite() {
+fn file_backend_passes_the_suite() {
     run(Kind::Files);
 }
 
 #[test]
-fn the_log_in_memory_passes_the_suite() {
+fn memory_backend_passes_the_suite() {
     run(Kind::Memory);
 }
 
 #[cfg(feature = "rocksdb")]
 #[test]
-fn the_log_in_rocksdb_passes_the_suite() {
+fn rocksdb_backend_passes_the_suite() {
     run(Kind::RocksDb);
 }

@@ -1,10 +1,10 @@
-//! The disk as this crate uses it: a flat directory of files. It is a trait, so that a simulation can run the
-//! real log in a disk that loses unsynced writes.
+//! The disk abstraction: a flat directory of files. It is a trait, so that a simulation can run the real log
+//! on a disk that loses unsynced writes.
 
-pub(crate) mod measured;
-pub(crate) mod real;
+pub(crate) mod instrumented;
 #[cfg(test)]
-pub(crate) mod world;
+pub(crate) mod memory_fs;
+pub(crate) mod real;
 
 use std::io;
 use std::sync::Arc;
@@ -42,7 +42,7 @@ pub trait DiskFile: Send + Sync + 'static {
     /// Fills `buffer`. Reading past the end of the file fails with `UnexpectedEof`.
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
-    /// Makes the written bytes durable (`fdatasync`). A failure is final: the file's content is then unknown.
+    /// Makes the written bytes durable (`fdatasync`). A failure is fatal: the file's content is then unknown.
     fn sync_data(&self) -> io::Result<()>;
     /// Reserves space, so that writes below offset `bytes` cannot fail because the disk is full. The content
     /// and the length of the file stay the same, or zeros are appended.
@@ -62,7 +62,7 @@ pub trait DiskFile: Send + Sync + 'static {
 /// directory.
 ///
 /// # Errors
-/// Any I/O error. The old content, if any, is then still there.
+/// Any I/O error. The old content, if any, is preserved.
 pub fn write_atomically(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()> {
     let temporary = format!("{name}.tmp");
     if disk.list()?.contains(&temporary) {
@@ -79,14 +79,14 @@ pub fn write_atomically(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result
 ///
 /// # Errors
 /// Any I/O error.
-pub fn read_whole(disk: &dyn Disk, name: &str) -> io::Result<Vec<u8>> {
+pub fn read_file(disk: &dyn Disk, name: &str) -> io::Result<Vec<u8>> {
     let file = disk.open(name)?;
     let mut bytes = vec![0; file.len()? as usize];
     file.read_exact_at(&mut bytes, 0)?;
     Ok(bytes)
 }
 
-/// Returns whether a call has failed for lack of space or of a free descriptor ([`OutOfFiles`]), and so may succeed later.
+/// Returns whether a call failed for lack of space or file descriptors ([`OutOfFiles`]), and so is retryable.
 pub(crate) fn is_no_space(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }

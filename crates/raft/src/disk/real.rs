@@ -19,7 +19,8 @@ pub(crate) fn make_private(directory: &Path) -> io::Result<()> {
 }
 
 fn link_count(file: &File) -> io::Result<u64> {
-    // After a query of its times, Linux updates the inode with the next write, which made each fsync 20 µs slower.
+    // After its timestamps are queried, Linux updates the inode with the next write, which made each fsync 20
+    // µs slower.
     #[cfg(target_os = "linux")]
     if let Ok(status) =
         rustix::fs::statx(file, "", rustix::fs::AtFlags::EMPTY_PATH, rustix::fs::StatxFlags::NLINK)
@@ -57,7 +58,7 @@ impl OutOfFiles {
     }
 
     /// Converts a file descriptor exhaustion error to this type. Other errors pass through.
-    fn recognise(error: io::Error) -> io::Error {
+    fn classify(error: io::Error) -> io::Error {
         use rustix::io::Errno;
         match Errno::from_io_error(&error) {
             Some(Errno::MFILE | Errno::NFILE) => {
@@ -81,7 +82,7 @@ impl RealDisk {
 
 impl Disk for RealDisk {
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        let file = self.0.open_or_create(name).map_err(OutOfFiles::recognise)?;
+        let file = self.0.open_or_create(name).map_err(OutOfFiles::classify)?;
         Ok(Arc::new(RealFile(file)))
     }
 
@@ -98,7 +99,7 @@ impl Disk for RealDisk {
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
-        let names = self.0.list().map_err(OutOfFiles::recognise)?;
+        let names = self.0.list().map_err(OutOfFiles::classify)?;
         Ok(names.into_iter().filter_map(|name| name.into_os_string().into_string().ok()).collect())
     }
 

@@ -11,11 +11,11 @@ use openraft::AsyncRuntime;
 
 use crate::runtime::Runtime;
 
-const SAMPLE_EVERY: Duration = Duration::from_millis(200);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 /// Samples are capped, so that one long pause does not mark a node as slow.
 const SAMPLE_MAX: Duration = Duration::from_millis(300);
 /// The inverse of a new sample's weight in the moving average.
-const PARTS: u32 = 10;
+const SMOOTHING_FACTOR: u32 = 10;
 
 /// A moving average of the last few seconds.
 #[derive(Default)]
@@ -31,10 +31,13 @@ impl EventLoopLag {
     /// Takes samples forever.
     pub(crate) async fn measure<T: Runtime>(&self) {
         loop {
-            let planned = T::now() + SAMPLE_EVERY;
-            T::Rt::sleep(SAMPLE_EVERY).await;
-            let sample_us = T::now().saturating_duration_since(planned).min(SAMPLE_MAX).as_micros() as u32;
-            self.mean_us.store((self.mean_us() * (PARTS - 1) + sample_us) / PARTS, Ordering::Relaxed);
+            let expected = T::now() + SAMPLE_INTERVAL;
+            T::Rt::sleep(SAMPLE_INTERVAL).await;
+            let sample_us = T::now().saturating_duration_since(expected).min(SAMPLE_MAX).as_micros() as u32;
+            self.mean_us.store(
+                (self.mean_us() * (SMOOTHING_FACTOR - 1) + sample_us) / SMOOTHING_FACTOR,
+                Ordering::Relaxed,
+            );
         }
     }
 }

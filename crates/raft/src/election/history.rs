@@ -14,13 +14,13 @@ const CHANGES_MAX: usize = 32;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
     /// There was no previous leader.
-    First,
+    Initial,
     /// The leader's process exited.
-    ProcessEnded,
-    /// The leader had sent nothing for an election timeout.
-    Silence,
+    LeaderExited,
+    /// The leader was unresponsive for an election timeout.
+    LeaderTimeout,
     /// The leader transferred leadership.
-    HandedOver,
+    Transfer,
 }
 
 /// A change of leadership.
@@ -43,23 +43,23 @@ struct ElectionState {
     /// Oldest first.
     changes: VecDeque<Election>,
     /// The reason for an election that this member started without waiting for the timeout.
-    membership_state: Option<Reason>,
+    campaign_reason: Option<Reason>,
     /// Whether a leader has been known since this member started.
     has_known_leader: bool,
 }
 
 impl Elections {
     /// Records that this member is about to start an election.
-    pub(crate) fn stand(&self, reason: Reason) {
-        self.0.lock().membership_state = Some(reason);
+    pub(crate) fn record_campaign(&self, reason: Reason) {
+        self.0.lock().campaign_reason = Some(reason);
     }
 
     /// Records a leader change.
-    pub(crate) fn record(&self, at: Instant, term: Term, leader: Option<MemberId>, own: MemberId) {
+    pub(crate) fn record(&self, at: Instant, term: Term, leader: Option<MemberId>, local_id: MemberId) {
         let mut state = self.0.lock();
-        let membership_state = state.membership_state.take_if(|_| leader.is_some());
-        let otherwise = if state.has_known_leader { Reason::Silence } else { Reason::First };
-        let reason = (leader == Some(own)).then(|| membership_state.unwrap_or(otherwise));
+        let campaign_reason = state.campaign_reason.take_if(|_| leader.is_some());
+        let default_reason = if state.has_known_leader { Reason::LeaderTimeout } else { Reason::Initial };
+        let reason = (leader == Some(local_id)).then(|| campaign_reason.unwrap_or(default_reason));
         state.has_known_leader |= leader.is_some();
         if state.changes.len() == CHANGES_MAX {
             state.changes.pop_front();
@@ -68,7 +68,7 @@ impl Elections {
     }
 
     /// Returns the changes, oldest first.
-    pub(crate) fn newest(&self) -> Vec<Election> {
+    pub(crate) fn recent(&self) -> Vec<Election> {
         self.0.lock().changes.iter().copied().collect()
     }
 }
@@ -78,28 +78,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_winner_knows_why_it_leads() {
+    fn the_winner_records_the_election_reason() {
         let (elections, now) = (Elections::default(), Instant::now());
-        let newest = || elections.newest().last().and_then(|change| change.reason);
+        let last_reason = || elections.recent().last().and_then(|change| change.reason);
         elections.record(now, 1, Some(1), 1);
-        assert_eq!(newest(), Some(Reason::First));
+        assert_eq!(last_reason(), Some(Reason::Initial));
         // An election that another member wins changes nothing for the next one.
-        elections.stand(Reason::ProcessEnded);
+        elections.record_campaign(Reason::LeaderExited);
         elections.record(now, 2, Some(2), 1);
-        assert_eq!(newest(), None);
+        assert_eq!(last_reason(), None);
         elections.record(now, 3, Some(1), 1);
-        assert_eq!(newest(), Some(Reason::Silence));
-        elections.stand(Reason::HandedOver);
+        assert_eq!(last_reason(), Some(Reason::LeaderTimeout));
+        elections.record_campaign(Reason::Transfer);
         elections.record(now, 3, None, 1);
         elections.record(now, 4, Some(1), 1);
-        assert_eq!(newest(), Some(Reason::HandedOver));
+        assert_eq!(last_reason(), Some(Reason::Transfer));
     }
 
     #[test]
-    fn only_the_newest_are_kept() {
+    fn old_elections_are_evicted() {
         let (elections, now) = (Elections::default(), Instant::now());
         (1..100).for_each(|term| elections.record(now, term, Some(term % 3), 1));
-        let terms: Vec<Term> = elections.newest().iter().map(|change| change.term).collect();
+        let terms: Vec<Term> = elections.recent().iter().map(|change| change.term).collect();
         assert_eq!(terms, (100 - CHANGES_MAX as Term..100).collect::<Vec<_>>());
     }
 }

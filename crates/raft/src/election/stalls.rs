@@ -1,6 +1,6 @@
 //! Measures when the consensus thread did not run, because the process was stopped, the host was overloaded,
-//! or the thread had other work. In that time the node has neither read nor sent heartbeats, so it says
-//! nothing about other nodes (`docs/architecture/replication.md`).
+//! or the thread had other work. A stalled node neither reads nor sends heartbeats, so that time must not
+//! count against its peers (`docs/architecture/replication.md`).
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -14,10 +14,10 @@ use crate::runtime::Runtime;
 /// Timers are this late on an idle machine too.
 const STALL_MIN: Duration = Duration::from_millis(4);
 /// How long a stall is retained after its end.
-const MEMORY: Duration = Duration::from_secs(10);
+const WINDOW: Duration = Duration::from_secs(10);
 /// One stall adds at most this to the margin, so that a single long pause does not count as overload.
 const MARGIN_PER_STALL_MAX: Duration = Duration::from_millis(100);
-/// The margin is at most this many of the longest election timeouts.
+/// The margin is capped at this multiple of the maximum election timeout.
 const MARGIN_TIMEOUTS_MAX: u32 = 4;
 
 /// The recent stalls of a node. All its members share this.
@@ -29,19 +29,19 @@ struct StallState {
     /// When the measuring task should wake next. If that has passed, a stall is in progress or has just
     /// ended.
     due: Option<Instant>,
-    /// The beginning and the end of each, oldest first.
-    past: VecDeque<(Instant, Instant)>,
+    /// The start and end of each stall, oldest first.
+    recent: VecDeque<(Instant, Instant)>,
     margin: Duration,
 }
 
 impl Stalls {
-    /// Returns how long this node has run since an instant, minus the margin. Timeouts about other nodes are
-    /// compared with this.
-    pub(crate) fn silence(&self, since: Instant, now: Instant) -> Duration {
+    /// Returns how long this node has run since an instant, minus the margin. Peer timeouts are measured
+    /// against this.
+    pub(crate) fn elapsed(&self, since: Instant, now: Instant) -> Duration {
         let state = self.0.lock();
-        let present =
+        let current =
             state.due.filter(|due| now.saturating_duration_since(*due) >= STALL_MIN).map(|due| (due, now));
-        let stalls = present.iter().chain(state.past.iter().rev()).take_while(|(_, end)| *end > since);
+        let stalls = current.iter().chain(state.recent.iter().rev()).take_while(|(_, end)| *end > since);
         let stalled: Duration = stalls.map(|(begin, end)| *end - since.max(*begin)).sum();
         now.saturating_duration_since(since).saturating_sub(stalled + state.margin)
     }
@@ -58,11 +58,11 @@ impl Stalls {
         if let Some(due) =
             state.due.replace(next).filter(|due| now.saturating_duration_since(*due) >= STALL_MIN)
         {
-            state.past.push_back((due, now));
+            state.recent.push_back((due, now));
         }
-        while state.past.pop_front_if(|(_, end)| now - *end > MEMORY).is_some() {}
+        while state.recent.pop_front_if(|(_, end)| now - *end > WINDOW).is_some() {}
         let margin: Duration =
-            state.past.iter().map(|(begin, end)| MARGIN_PER_STALL_MAX.min(*end - *begin)).sum();
+            state.recent.iter().map(|(begin, end)| MARGIN_PER_STALL_MAX.min(*end - *begin)).sum();
         state.margin = margin.min(margin_max);
     }
 
@@ -96,14 +96,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_time_in_which_the_node_ran_counts() {
+    fn elapsed_time_excludes_stalls() {
         let (stalls, ms) = (Stalls::default(), Duration::from_millis);
-        let heard = Instant::now();
-        let now = stalls.run_late(heard, 4, ms(1));
-        assert_eq!((stalls.silence(heard, now), stalls.margin()), (ms(204), ms(0)), "an idle machine");
-        assert_eq!(stalls.silence(now, now + ms(5_000)), ms(50), "a stall that the task has not noticed yet");
+        let start = Instant::now();
+        let now = stalls.run_late(start, 4, ms(1));
+        assert_eq!((stalls.elapsed(start, now), stalls.margin()), (ms(204), ms(0)), "an idle machine");
+        assert_eq!(stalls.elapsed(now, now + ms(5_000)), ms(50), "a stall that the task has not noticed yet");
         let later = stalls.run_late(now + ms(5_000), 4, ms(0));
-        assert_eq!((stalls.silence(now, later), stalls.margin()), (ms(150), ms(100)));
+        assert_eq!((stalls.elapsed(now, later), stalls.margin()), (ms(150), ms(100)));
         let later = stalls.run_late(later, 100, ms(20));
         assert_eq!(stalls.margin(), ms(1_000), "an overloaded host");
         stalls.run_late(later, 201, ms(0));

@@ -14,7 +14,7 @@ use crate::NodeConfig;
 
 /// The election timeout is doubled at most this many times.
 const DOUBLINGS_MAX: u32 = 3;
-/// An election repeats the one before if it comes within this many of the longest election timeouts, with their backoff.
+/// Elections count as consecutive within this multiple of the maximum election timeout, including backoff.
 const REPEAT_TIMEOUTS: u32 = 4;
 /// The same on an overloaded host.
 const REPEAT_TIMEOUTS_OVERLOADED: u32 = 64;
@@ -30,12 +30,12 @@ pub(crate) struct ElectionTimer {
 struct TimerState {
     started_at: Instant,
     /// When the term last changed.
-    term_began: Option<Instant>,
+    term_started_at: Option<Instant>,
     /// Until then a new term is treated as a transfer of leadership.
     transfer_until: Instant,
     doublings: u32,
     /// Until then the doublings apply, and another election adds one.
-    backs_off_until: Instant,
+    backoff_until: Instant,
 }
 
 impl ElectionTimer {
@@ -47,15 +47,15 @@ impl ElectionTimer {
     fn with_timeouts([timeout_min, timeout_max]: [Duration; 2], stalls: Arc<Stalls>, now: Instant) -> Self {
         let state = TimerState {
             started_at: now,
-            term_began: None,
+            term_started_at: None,
             transfer_until: now,
             doublings: 0,
-            backs_off_until: now,
+            backoff_until: now,
         };
         ElectionTimer { stalls, timeout_min, timeout_max, state: Mutex::new(state) }
     }
 
-    /// Starts the timer again, because the leader was heard, or the group is no longer idle.
+    /// Resets the timer after contact with the leader, or when the group wakes.
     pub(crate) fn restart(&self, now: Instant) {
         self.state.lock().started_at = now;
     }
@@ -69,28 +69,28 @@ impl ElectionTimer {
     pub(crate) fn record_election(&self, now: Instant) {
         let timeouts = if self.is_overloaded() { REPEAT_TIMEOUTS_OVERLOADED } else { REPEAT_TIMEOUTS };
         let mut state = self.state.lock();
-        (state.started_at, state.term_began) = (now, Some(now));
+        (state.started_at, state.term_started_at) = (now, Some(now));
         if now < std::mem::replace(&mut state.transfer_until, now) {
             return;
         }
-        state.doublings =
-            if now < state.backs_off_until { DOUBLINGS_MAX.min(state.doublings + 1) } else { 0 };
-        state.backs_off_until = now + self.timeout_max * (timeouts << state.doublings);
+        state.doublings = if now < state.backoff_until { DOUBLINGS_MAX.min(state.doublings + 1) } else { 0 };
+        state.backoff_until = now + self.timeout_max * (timeouts << state.doublings);
     }
 
     /// Returns when the term last changed, if it has since the member was opened.
-    pub(crate) fn term_began(&self) -> Option<Instant> {
-        self.state.lock().term_began
+    pub(crate) fn term_started_at(&self) -> Option<Instant> {
+        self.state.lock().term_started_at
     }
 
     /// Returns the current election timeout multiplier. Unless the host is overloaded, the backoff ends as
-    /// soon as a leader has been heard for a few timeouts.
+    /// soon as a leader has been stable for a few timeouts.
     pub(crate) fn backoff(&self, now: Instant) -> u32 {
         let is_overloaded = self.is_overloaded();
         let state = self.state.lock();
-        let heard_for = state.term_began.map(|began| state.started_at.saturating_duration_since(began));
-        let is_stable = !is_overloaded && heard_for >= Some(self.timeout_max * REPEAT_TIMEOUTS);
-        if now < state.backs_off_until && !is_stable { 1 << state.doublings } else { 1 }
+        let stable_for =
+            state.term_started_at.map(|started| state.started_at.saturating_duration_since(started));
+        let is_stable = !is_overloaded && stable_for >= Some(self.timeout_max * REPEAT_TIMEOUTS);
+        if now < state.backoff_until && !is_stable { 1 << state.doublings } else { 1 }
     }
 
     fn is_overloaded(&self) -> bool {
@@ -99,7 +99,7 @@ impl ElectionTimer {
 
     pub(crate) fn has_expired(&self, now: Instant) -> bool {
         let started_at = self.state.lock().started_at;
-        self.stalls.silence(started_at, now) >= self.timeout_min * self.backoff(now)
+        self.stalls.elapsed(started_at, now) >= self.timeout_min * self.backoff(now)
     }
 }
 

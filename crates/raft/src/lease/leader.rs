@@ -11,19 +11,19 @@ use crate::log::LogId;
 use crate::{Leadership, LogIndex, MemberId};
 
 /// The leader stops requesting promises once no read has needed a lease for this long.
-const WANTED_FOR: Duration = Duration::from_secs(10);
+const DEMAND_WINDOW: Duration = Duration::from_secs(10);
 /// Reads record their demand for a lease at most this often, to avoid cache line contention.
-const RECORD_WANTED_EVERY: Duration = Duration::from_secs(1);
+const DEMAND_RECORD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The lease of this node, if it leads.
 pub(crate) struct Lease {
     id: MemberId,
     is_allowed: bool,
     clock: Clock,
-    /// When the lease ends, in nanoseconds of the clock. 0 if there is none.
+    /// The lease expiry, in clock nanoseconds. 0 if there is no lease.
     end_ns: AtomicU64,
-    /// When a read last wanted a lease, in nanoseconds of the clock. 0 if none ever has.
-    wanted_ns: AtomicU64,
+    /// When a read last requested a lease, in clock nanoseconds. 0 if never.
+    requested_ns: AtomicU64,
     /// The highest commit index that this node has sent to peers.
     commit_sent: AtomicU64,
     state: Mutex<LeaseState>,
@@ -32,13 +32,14 @@ pub(crate) struct Lease {
 struct LeaseState {
     /// The leadership to which the promises belong. None if there can be no lease.
     leadership: Option<Leadership>,
-    /// Each set of voters of which a majority has to promise. Empty if a membership was appended and is not known here yet.
+    /// The voter sets that each need a majority of promises. Empty while a newly appended membership is
+    /// unknown.
     voters: Vec<BTreeSet<MemberId>>,
-    /// Until when each voter is bound, in nanoseconds of the clock.
-    bound_ns: BTreeMap<MemberId, u64>,
+    /// The expiry of each voter's promise, in clock nanoseconds.
+    expiry_ns: BTreeMap<MemberId, u64>,
     /// The last membership that was appended to the log.
     membership: Option<LogId>,
-    /// The leadership of the last vote of this node. Earlier ones are over.
+    /// The leadership of this node's last vote. Earlier ones are deposed.
     voted: Option<Leadership>,
     /// The leadership whose lease was relinquished.
     relinquished: Option<Leadership>,
@@ -49,13 +50,13 @@ impl Lease {
         let state = LeaseState {
             leadership: None,
             voters: Vec::new(),
-            bound_ns: BTreeMap::new(),
+            expiry_ns: BTreeMap::new(),
             membership: None,
             voted,
             relinquished: None,
         };
-        let (end_ns, wanted_ns, commit_sent) = Default::default();
-        Lease { id, is_allowed, clock, end_ns, wanted_ns, commit_sent, state: Mutex::new(state) }
+        let (end_ns, requested_ns, commit_sent) = Default::default();
+        Lease { id, is_allowed, clock, end_ns, requested_ns, commit_sent, state: Mutex::new(state) }
     }
 
     fn now_ns(&self) -> u64 {
@@ -69,15 +70,16 @@ impl Lease {
             return None;
         }
         let now_ns = self.now_ns();
-        let wanted_ns = self.wanted_ns.load(Ordering::Relaxed);
-        if wanted_ns == 0 || now_ns.saturating_sub(wanted_ns) > RECORD_WANTED_EVERY.as_nanos() as u64 {
-            self.wanted_ns.store(now_ns, Ordering::Relaxed);
+        let requested_ns = self.requested_ns.load(Ordering::Relaxed);
+        if requested_ns == 0 || now_ns.saturating_sub(requested_ns) > DEMAND_RECORD_INTERVAL.as_nanos() as u64
+        {
+            self.requested_ns.store(now_ns, Ordering::Relaxed);
         }
-        (now_ns < self.end_ns.load(Ordering::SeqCst)).then(|| self.committed_elsewhere())
+        (now_ns < self.end_ns.load(Ordering::SeqCst)).then(|| self.commit_index_sent())
     }
 
     /// Returns the highest commit index that this node has sent to peers. It may not be applied here yet.
-    pub(crate) fn committed_elsewhere(&self) -> LogIndex {
+    pub(crate) fn commit_index_sent(&self) -> LogIndex {
         self.commit_sent.load(Ordering::SeqCst)
     }
 
@@ -91,13 +93,14 @@ impl Lease {
     /// Returns the current time if a request of this leadership should ask for a promise. Pass it to
     /// [`Lease::record_promise`] with the response.
     pub(crate) fn begin_request(&self, leadership: Leadership) -> Option<Duration> {
-        let wanted_ns = self.wanted_ns.load(Ordering::Relaxed);
-        if !self.is_allowed || wanted_ns == 0 {
+        let requested_ns = self.requested_ns.load(Ordering::Relaxed);
+        if !self.is_allowed || requested_ns == 0 {
             return None;
         }
         let now = (self.clock)();
-        let is_wanted = (now.as_nanos() as u64).saturating_sub(wanted_ns) <= WANTED_FOR.as_nanos() as u64;
-        (is_wanted && self.state.lock().relinquished != Some(leadership)).then_some(now)
+        let is_requested =
+            (now.as_nanos() as u64).saturating_sub(requested_ns) <= DEMAND_WINDOW.as_nanos() as u64;
+        (is_requested && self.state.lock().relinquished != Some(leadership)).then_some(now)
     }
 
     /// Records a member's promise not to vote for this long. `sent_at` is when the request started.
@@ -113,15 +116,15 @@ impl Lease {
             return;
         }
         let trusted = promised * 100 / (100 + DRIFT_PERCENT_MAX);
-        let bound_ns = (sent_at + trusted).as_nanos() as u64;
-        let known_ns = state.bound_ns.entry(member).or_default();
-        *known_ns = bound_ns.max(*known_ns);
+        let expiry_ns = (sent_at + trusted).as_nanos() as u64;
+        let known_ns = state.expiry_ns.entry(member).or_default();
+        *known_ns = expiry_ns.max(*known_ns);
         self.end_ns.store(state.end_ns(self.id), Ordering::SeqCst);
     }
 
     /// Records that this node leads and has applied an entry of its own. `applied` is the index that it has
     /// applied. `membership` is the id of the newest membership, whose sets of voters `voters` returns.
-    pub(crate) fn lead(
+    pub(crate) fn become_leader(
         &self,
         leadership: Leadership,
         applied: LogIndex,
@@ -130,14 +133,14 @@ impl Lease {
     ) {
         let mut state = self.state.lock();
         let is_known = state.leadership == Some(leadership) && !state.voters.is_empty();
-        let is_over = state.voted > Some(leadership) || state.relinquished == Some(leadership);
+        let is_deposed = state.voted > Some(leadership) || state.relinquished == Some(leadership);
         // This leader may have appended another membership since the caller read this one.
         let appended = state.membership.filter(|id| id.leader == leadership);
-        if is_known || is_over || appended.is_some_and(|appended| membership != Some(appended)) {
+        if is_known || is_deposed || appended.is_some_and(|appended| membership != Some(appended)) {
             return;
         }
         if state.leadership != Some(leadership) {
-            state.bound_ns.clear();
+            state.expiry_ns.clear();
             self.commit_sent.fetch_max(applied, Ordering::SeqCst);
         }
         state.leadership = Some(leadership);
@@ -179,17 +182,17 @@ impl Lease {
 }
 
 impl LeaseState {
-    /// Returns until when a majority of each set of voters is bound. The leader itself is bound as long as it leads.
+    /// Returns the expiry of the promises of a majority in every voter set. The leader's own never expires.
     fn end_ns(&self, leader: MemberId) -> u64 {
-        let bound_ns = |id: &MemberId| match *id == leader {
+        let expiry_ns = |id: &MemberId| match *id == leader {
             true => u64::MAX,
-            false => self.bound_ns.get(id).copied().unwrap_or(0),
+            false => self.expiry_ns.get(id).copied().unwrap_or(0),
         };
         let ends = self.voters.iter().map(|voters| {
-            let mut bound: Vec<u64> = voters.iter().map(bound_ns).collect();
-            bound.sort_unstable_by(|a, b| b.cmp(a));
-            // The earliest expiry within the longest-bound majority.
-            bound.get(voters.len() / 2).copied().unwrap_or(0)
+            let mut expiries: Vec<u64> = voters.iter().map(expiry_ns).collect();
+            expiries.sort_unstable_by(|a, b| b.cmp(a));
+            // The earliest expiry in the majority that expires last.
+            expiries.get(voters.len() / 2).copied().unwrap_or(0)
         });
         ends.min().unwrap_or(0)
     }

@@ -8,16 +8,18 @@
 //!
 //! # Why a read during a lease is linearizable
 //!
-//! - Each promise counts from the moment at which the leader *sent* its request, which is before the voter gave it.
-//!   Each node measures time with its own clock. The leader therefore trusts only ten elevenths of the promised
-//!   time. That is enough as long as no clock runs more than a tenth faster than another ([`DRIFT_PERCENT_MAX`]).
-//! - The voter records the promise after openraft has accepted the request. If it has begun to vote since it received
-//!   the request, it promises nothing. If it begins to vote later, it waits until the promise is over.
+//! - Each promise is measured from when the leader *sent* its request, which is before the voter granted it.
+//!   Each node measures time with its own clock. The leader therefore trusts only 10/11 of the promised time.
+//!   That is enough as long as no clock runs more than 10% faster than another ([`DRIFT_PERCENT_MAX`]).
+//! - The voter records the promise after openraft has accepted the request. If it has begun to vote since it
+//!   received the request, it promises nothing. If it begins to vote later, it waits until the promise
+//!   expires.
 //! - The leader is a voter as well. Its lease ends before it stores a vote for another leadership.
-//! - A read asks for the lease after it has arrived. At that moment no other node leads, so all that was acknowledged
-//!   or visible anywhere was committed by this leader or before it. It is in the view that is read, because
-//!   [`Lease::read_index`] is at least the highest index that this leader has announced as committed. The view is
-//!   taken after the lease check. If the process pauses in between, the view can only be newer.
+//! - A read checks the lease after it arrives. At that point no other node leads, so everything that was
+//!   acknowledged or visible anywhere was committed by this leader or before it. It is in the view that is
+//!   read, because [`Lease::read_index`] is at least the highest index that this leader has announced as
+//!   committed. The view is taken after the lease check. If the process pauses in between, the view can only
+//!   be newer.
 //! - A new leader has no lease before it has applied an entry of its own.
 //! - After a restart, a voter does not know which promises it made. So it waits as long as its longest promise
 //!   before it votes ([`PromiseRecord`]).
@@ -27,10 +29,10 @@
 //!
 //! # Cost
 //!
-//! Promises are requested only if a read wanted a lease within the last ten seconds. Without such reads, a
+//! Promises are requested only if a read needed a lease within the last ten seconds. Without such reads, a
 //! leader whose process has exited is replaced immediately ([`crate::member::failover`]); with them, after
-//! the promises expire. An idle group sends no heartbeats, so its leases expire. The next read asks a
-//! majority, and the responses begin another lease.
+//! the promises expire. An idle group sends no heartbeats, so its leases expire. The next read contacts a
+//! quorum, and the responses start a new lease.
 
 mod leader;
 mod record;
@@ -55,24 +57,24 @@ const DRIFT_PERCENT_MAX: u32 = 10;
 /// A clock that keeps running during system suspend. Only differences are meaningful.
 type Clock = fn() -> Duration;
 
-/// Both sides of the leases of a member: those that it has as a leader, and the promises that it gives as a voter.
+/// A member's lease state as a leader and as a voter.
 pub(crate) struct Leases {
-    pub(crate) own: Lease,
+    pub(crate) lease: Lease,
     pub(crate) promises: Promises,
 }
 
 impl Leases {
-    /// `length` is the duration of each promise. Zero disables leases.
+    /// `duration` is the duration of each promise. Zero disables leases.
     pub(crate) fn new<T: Runtime>(
         id: MemberId,
-        length: Duration,
+        duration: Duration,
         log: &Log,
         record: Arc<PromiseRecord>,
     ) -> Arc<Self> {
         let vote = log.vote().map(|vote| vote.leader);
         Arc::new(Leases {
-            own: Lease::new(id, !length.is_zero(), vote, T::lease_clock),
-            promises: Promises::new(length, vote.is_some(), record, T::lease_clock),
+            lease: Lease::new(id, !duration.is_zero(), vote, T::lease_clock),
+            promises: Promises::new(duration, vote.is_some(), record, T::lease_clock),
         })
     }
 }

@@ -9,7 +9,7 @@ use openraft::AsyncRuntime;
 use parking_lot::Mutex;
 use samyama_bytes::{ReadBytes, WriteBytes, open_sealed, sealed};
 
-use crate::disk::{Disk, read_whole, write_atomically};
+use crate::disk::{Disk, read_file, write_atomically};
 use crate::runtime::{Runtime, offloaded};
 
 const NAME: &str = "PROMISES";
@@ -40,7 +40,7 @@ impl PromiseRecord {
     pub(crate) fn load(disk: Arc<dyn Disk>) -> io::Result<PromiseRecord> {
         let mut longest = Duration::ZERO;
         if disk.list()?.iter().any(|name| name == NAME) {
-            let bytes = read_whole(&*disk, NAME)?;
+            let bytes = read_file(&*disk, NAME)?;
             let read =
                 open_sealed(MAGIC, VERSION, &bytes).ok().and_then(|mut content| content.take_u64().ok());
             longest = Duration::from_millis(read.ok_or_else(|| {
@@ -60,10 +60,10 @@ impl PromiseRecord {
 
     /// Returns whether the persisted duration covers promises of this length. If not, a background task
     /// persists it for later promises.
-    pub(super) fn covers<T: Runtime>(record: &Arc<Self>, length: Duration) -> bool {
+    pub(super) fn covers<T: Runtime>(record: &Arc<Self>, duration: Duration) -> bool {
         let mut state = record.state.lock();
-        if state.longest >= length || state.is_writing {
-            return state.longest >= length;
+        if state.longest >= duration || state.is_writing {
+            return state.longest >= duration;
         }
         let Some(disk) = record.disk.clone() else { return false };
         state.is_writing = true;
@@ -71,12 +71,12 @@ impl PromiseRecord {
         drop(T::Rt::spawn(async move {
             let written = offloaded::<T, _>(move || {
                 let mut content = Vec::new();
-                content.put_u64(length.as_millis() as u64);
+                content.put_u64(duration.as_millis() as u64);
                 write_atomically(&*disk, NAME, &sealed(MAGIC, VERSION, &content))
             });
             let written = written.await.and_then(|written| written);
             match written {
-                Ok(()) => *record.state.lock() = RecordState { longest: length, is_writing: false },
+                Ok(()) => *record.state.lock() = RecordState { longest: duration, is_writing: false },
                 Err(error) => {
                     tracing::warn!("this node will not grant leases until it is restarted: {error}")
                 }

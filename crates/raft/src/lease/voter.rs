@@ -12,12 +12,12 @@ use crate::Leadership;
 use crate::runtime::Runtime;
 
 /// The minimum interval between checks for an expired promise.
-const PAUSE_MIN: Duration = Duration::from_millis(1);
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(1);
 
 /// The promises of this node in one group.
 pub(crate) struct Promises {
     /// The duration of each promise. Zero if leases are disabled.
-    length: Duration,
+    duration: Duration,
     record: Arc<PromiseRecord>,
     clock: Clock,
     state: Mutex<PromiseState>,
@@ -28,7 +28,7 @@ pub(crate) struct Promises {
 struct PromiseState {
     /// This node does not vote before this time.
     end: Duration,
-    /// The leadership that has the last promise. None if it was given before the start of this node.
+    /// The leadership that holds the last promise. None if it was granted before this node restarted.
     to: Option<Leadership>,
     /// The last leadership that has released this node. It gets no more promises.
     released_by: Option<Leadership>,
@@ -41,31 +41,30 @@ struct PromiseState {
 pub(crate) struct VotesBefore(u64);
 
 impl Promises {
-    /// `has_voted` indicates whether this member has existed before and may be bound by a promise that it
-    /// does not remember.
-    pub(super) fn new(length: Duration, has_voted: bool, record: Arc<PromiseRecord>, clock: Clock) -> Self {
-        let forgotten = if has_voted { record.longest() } else { Duration::ZERO };
-        let state = PromiseState { end: clock() + forgotten, to: None, released_by: None, votes: 0 };
-        Promises { length, record, clock, state: Mutex::new(state), released: Notify::new() }
+    /// `has_voted` indicates whether this member may be bound by a promise from before a restart.
+    pub(super) fn new(duration: Duration, has_voted: bool, record: Arc<PromiseRecord>, clock: Clock) -> Self {
+        let restart_wait = if has_voted { record.longest() } else { Duration::ZERO };
+        let state = PromiseState { end: clock() + restart_wait, to: None, released_by: None, votes: 0 };
+        Promises { duration, record, clock, state: Mutex::new(state), released: Notify::new() }
     }
 
-    /// Call this before a leader's request is passed to openraft, for [`Promises::give`].
+    /// Call this before a leader's request is passed to openraft, for [`Promises::grant`].
     pub(crate) fn begin_request(&self) -> VotesBefore {
         VotesBefore(self.state.lock().votes)
     }
 
     /// Promises the leader whose request was accepted not to vote for the returned time, which may be zero.
-    pub(crate) fn give<T: Runtime>(&self, leader: Leadership, before: VotesBefore) -> Duration {
-        if self.length.is_zero() || !PromiseRecord::covers::<T>(&self.record, self.length) {
+    pub(crate) fn grant<T: Runtime>(&self, leader: Leadership, before: VotesBefore) -> Duration {
+        if self.duration.is_zero() || !PromiseRecord::covers::<T>(&self.record, self.duration) {
             return Duration::ZERO;
         }
         let mut state = self.state.lock();
         if state.votes != before.0 || state.released_by >= Some(leader) {
             return Duration::ZERO;
         }
-        state.end = state.end.max((self.clock)() + self.length);
+        state.end = state.end.max((self.clock)() + self.duration);
         state.to = Some(leader);
-        self.length
+        self.duration
     }
 
     /// Releases this node from its promise to a leader that has relinquished its lease. Promises to earlier
@@ -82,28 +81,28 @@ impl Promises {
     /// Waits until this node may vote. Call this before storing any vote.
     pub(crate) async fn wait_to_vote<T: Runtime>(&self) {
         self.state.lock().votes += 1;
-        while let Some(left) = self.left() {
+        while let Some(remaining) = self.remaining() {
             // It ends early if the leader releases this node.
-            drop(T::Rt::timeout(left, self.released.notified()).await);
+            drop(T::Rt::timeout(remaining, self.released.notified()).await);
         }
     }
 
     /// Waits for the current promise to expire. Returns false if it was renewed, which means that the leader
     /// is alive.
-    pub(crate) async fn wait_for_silence<T: Runtime>(&self) -> bool {
+    pub(crate) async fn wait_for_expiry<T: Runtime>(&self) -> bool {
         let end = self.state.lock().end;
-        while let Some(left) = self.left() {
+        while let Some(remaining) = self.remaining() {
             if self.state.lock().end > end {
                 return false;
             }
-            T::Rt::sleep(left).await;
+            T::Rt::sleep(remaining).await;
         }
         true
     }
 
-    /// Returns how long this node is still bound, or None if it is free.
-    pub(super) fn left(&self) -> Option<Duration> {
-        let left = self.state.lock().end.checked_sub((self.clock)())?;
-        (!left.is_zero()).then(|| left.max(PAUSE_MIN))
+    /// Returns the time until the current promise expires, or None if there is none.
+    pub(super) fn remaining(&self) -> Option<Duration> {
+        let remaining = self.state.lock().end.checked_sub((self.clock)())?;
+        (!remaining.is_zero()).then(|| remaining.max(POLL_INTERVAL_MIN))
     }
 }

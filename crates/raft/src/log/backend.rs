@@ -3,7 +3,7 @@
 //! One thread calls [`RaftLogBackend::write`] with all records that have queued since its last call, from all
 //! groups. So one flush serves them all. Entries that are no longer in memory are read back with an
 //! [`EntryReader`], on other threads. Each backend has its own constructor, and passes the recovered state to
-//! [`NodeLog::over`](super::NodeLog::over). The default backend is the segment files of [`super::segments`].
+//! [`NodeLog::with_backend`](super::NodeLog::with_backend). The default backend is the segment files of [`super::segments`].
 //! With the feature `rocksdb` there is a second one, in `super::rocks`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use super::entry_index::EntryIndex;
 use super::format::LogRecord;
-use super::ledger::Ledger;
 use super::types::{LogEntry, LogId, Vote};
 use crate::{GroupId, LogIndex};
 
@@ -34,7 +34,7 @@ pub trait RaftLogBackend: Send {
     fn reader(&self) -> Arc<dyn EntryReader>;
 
     /// Returns the metrics that this backend updates.
-    fn gauges(&self) -> Arc<Gauges>;
+    fn metrics(&self) -> Arc<LogMetrics>;
 
     /// Called before anything is written, except in a simulation. The backend may start helper threads here.
     fn begin(&mut self) {}
@@ -43,8 +43,7 @@ pub trait RaftLogBackend: Send {
     /// may open the files immediately.
     fn end(&mut self) {}
 
-    /// Called periodically while there is nothing to write, so that the backend can check whether a shortage
-    /// of disk space has ended.
+    /// Called periodically while idle, so that the backend can check whether disk space is available again.
     ///
     /// # Errors
     /// As [`RaftLogBackend::write`].
@@ -55,20 +54,20 @@ pub trait RaftLogBackend: Send {
 
 /// Reads entries that were written before.
 pub trait EntryReader: Send + Sync {
-    /// Returns the entries of a group with these indexes, in order. Stops before an entry that is not there,
-    /// because it was truncated or purged meanwhile.
+    /// Returns the entries of a group with these indexes, in order. Stops before an entry that was
+    /// concurrently truncated or purged.
     ///
     /// # Errors
-    /// When the disk fails, or what it holds has changed since it was written.
+    /// On an I/O error or corruption.
     fn read(&self, group: GroupId, range: Range<LogIndex>) -> io::Result<Vec<LogEntry>>;
 }
 
 /// Why records were not written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WriteError {
-    /// The disk is full. The message says what to do.
+    /// The disk is full. The message gives the remedy.
     NoSpace(String),
-    /// A write or sync has failed. The message names the file and says what to do.
+    /// A write or sync has failed. The message names the file and the remedy.
     Failed(String),
 }
 
@@ -83,7 +82,7 @@ pub struct Recovered {
 #[derive(Debug, Default)]
 pub struct RecoveredGroup {
     /// All entries after the last purged one, without a gap.
-    pub ledger: Ledger,
+    pub entry_index: EntryIndex,
     /// The newest entries. The others can be read from the disk.
     pub tail: VecDeque<LogEntry>,
     /// Bytes of the payloads in `tail`.
@@ -95,7 +94,7 @@ pub struct RecoveredGroup {
 impl RecoveredGroup {
     /// Adds the next entry. Old entries leave `tail` if its payloads have more than `memory_bytes_max` bytes.
     pub(super) fn push(&mut self, entry: LogEntry, memory_bytes_max: usize) {
-        self.ledger.push(entry.id, entry.payload.len());
+        self.entry_index.push(entry.id, entry.payload.len());
         self.tail_bytes += entry.payload.len();
         self.tail.push_back(entry);
         while self.tail_bytes > memory_bytes_max
@@ -116,23 +115,23 @@ pub struct Repair {
 
 /// Metrics and status that a backend reports to the node.
 #[derive(Default)]
-pub struct Gauges {
+pub struct LogMetrics {
     fsyncs: AtomicU64,
     bytes: AtomicU64,
-    is_short: AtomicBool,
+    is_disk_full: AtomicBool,
     /// Whether the log has failed permanently.
     has_failed: AtomicBool,
-    shortage: Mutex<Option<Arc<str>>>,
-    /// How much can still be written during a shortage.
+    disk_full_reason: Mutex<Option<Arc<str>>>,
+    /// The reserved space that remains when the disk is full.
     space_bytes: AtomicU64,
     /// When the current write and sync started. It is only displayed, so using the real clock does not affect
     /// simulations.
     writing_since: Mutex<Option<Instant>>,
     /// The groups whose old entries prevent compaction.
-    holding: Mutex<BTreeSet<GroupId>>,
+    compaction_blockers: Mutex<BTreeSet<GroupId>>,
 }
 
-impl Gauges {
+impl LogMetrics {
     pub fn record_write(&self, bytes: usize) {
         self.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
     }
@@ -146,8 +145,8 @@ impl Gauges {
         (self.fsyncs.load(Ordering::Relaxed), self.bytes.load(Ordering::Relaxed))
     }
 
-    /// Runs `write`, and lets [`Gauges::sync_pending`] see it.
-    pub(super) fn while_writing<R>(&self, write: impl FnOnce() -> R) -> R {
+    /// Runs `write`, timing it for [`LogMetrics::sync_pending`].
+    pub(super) fn time_write<R>(&self, write: impl FnOnce() -> R) -> R {
         *self.writing_since.lock() = Some(Instant::now());
         let written = write();
         *self.writing_since.lock() = None;
@@ -164,47 +163,48 @@ impl Gauges {
         self.space_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Returns the value set by [`Gauges::set_space`].
+    /// Returns the value set by [`LogMetrics::set_space`].
     pub fn space_bytes(&self) -> u64 {
         self.space_bytes.load(Ordering::Relaxed)
     }
 
     /// Records the mostly idle groups whose old entries prevent compaction. They should take a snapshot and
     /// purge their entries.
-    pub fn set_holding(&self, groups: BTreeSet<GroupId>) {
-        *self.holding.lock() = groups;
+    pub fn set_compaction_blockers(&self, groups: BTreeSet<GroupId>) {
+        *self.compaction_blockers.lock() = groups;
     }
 
     /// Returns whether the old entries of a group prevent compaction.
-    pub fn is_holding(&self, group: GroupId) -> bool {
-        self.holding.lock().contains(&group)
+    pub fn blocks_compaction(&self, group: GroupId) -> bool {
+        self.compaction_blockers.lock().contains(&group)
     }
 
-    /// Sets the reason why there will soon be no space for the log, or clears it with None. Writes that were
-    /// already accepted usually still fit.
-    pub fn set_shortage(&self, why: Option<String>) {
-        let mut shortage = self.shortage.lock();
-        if shortage.is_some() == why.is_some() {
+    /// Sets the reason why the log is running out of space, or clears it with None. Accepted writes usually
+    /// still fit.
+    pub fn set_disk_full(&self, reason: Option<String>) {
+        let mut disk_full_reason = self.disk_full_reason.lock();
+        if disk_full_reason.is_some() == reason.is_some() {
             return;
         }
-        match &why {
-            Some(why) => tracing::error!("{why}"),
+        match &reason {
+            Some(reason) => tracing::error!("{reason}"),
             None => tracing::info!("log space is available again: accepting writes"),
         }
-        self.is_short.store(why.is_some(), Ordering::Release);
-        *shortage = why.map(Arc::from);
+        self.is_disk_full.store(reason.is_some(), Ordering::Release);
+        *disk_full_reason = reason.map(Arc::from);
     }
 
-    /// Records that the log has failed permanently. A shortage then ends, so that the next write hits the
-    /// failure and stops the node. Otherwise a failure for which no write was waiting would look like a full
-    /// disk forever.
+    /// Records that the log has failed permanently. This clears the disk-full state, so that the next write
+    /// hits the failure and stops the node. Otherwise a failure for which no write was waiting would look
+    /// like a full disk forever.
     pub(super) fn record_failure(&self) {
         self.has_failed.store(true, Ordering::Release);
     }
 
-    /// Returns the reason why no new writes should be accepted, or None if they may be accepted.
-    pub fn shortage(&self) -> Option<Arc<str>> {
-        let is_short = self.is_short.load(Ordering::Acquire) && !self.has_failed.load(Ordering::Acquire);
-        if is_short { self.shortage.lock().clone() } else { None }
+    /// Returns the reason to reject new writes, if any.
+    pub fn disk_full_reason(&self) -> Option<Arc<str>> {
+        let is_disk_full =
+            self.is_disk_full.load(Ordering::Acquire) && !self.has_failed.load(Ordering::Acquire);
+        if is_disk_full { self.disk_full_reason.lock().clone() } else { None }
     }
 }

@@ -21,7 +21,7 @@ pub struct Checkpoint {
 impl Checkpoint {
     /// Returns the index that the next entry must have. Returns None for a log that has never held anything,
     /// which may begin at any index.
-    pub(super) fn due(&self) -> Option<LogIndex> {
+    pub(super) fn next_index(&self) -> Option<LogIndex> {
         self.last.map(|last| last.index + 1)
     }
 
@@ -42,14 +42,14 @@ impl Checkpoint {
                 }
             }
             LogRecord::Committed(id) => self.committed = Some(*id),
-            LogRecord::State { state, is_repeated } => {
+            LogRecord::State { state, is_rewrite } => {
                 *self = *state;
-                if *is_repeated {
+                if *is_rewrite {
                     // The entries follow.
                     self.last = self.purged;
                 }
             }
-            LogRecord::Seal | LogRecord::Forget => {}
+            LogRecord::Seal | LogRecord::DropGroup => {}
         }
     }
 }

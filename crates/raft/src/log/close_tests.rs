@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 
 use super::*;
-use crate::disk::world::World;
+use crate::disk::memory_fs::MemoryFs;
 use crate::{GroupId, Leadership};
 
 fn id(index: u64) -> LogId {
@@ -24,24 +24,24 @@ fn append(log: &Log, index: u64) {
 
 #[tokio::test]
 async fn nothing_is_written_after_a_log_is_closed() {
-    let world = World::default();
+    let memory_fs = MemoryFs::default();
     let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 1_000 };
-    let (node, writer, _) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
+    let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), [7; 24], options).unwrap();
     let old = node.group(GroupId::SYSTEM).unwrap();
     let thread = writer.spawn();
     append(&old, 0);
-    // The writer writes this mark a moment later, without another append.
+    // The writer flushes this mark shortly, without another append.
     old.save_committed(id(0));
     node.close().await;
-    let closed = world.live();
+    let closed = memory_fs.live();
     old.save_committed(id(1));
-    // The writer ends, although the log still exists.
+    // The writer exits even though the log still exists.
     thread.join().unwrap();
     assert!(old.append(vec![entry(1)], FlushCallback::new(|_| {})).is_err());
-    assert!(world.live() == closed, "the old log still writes");
-    let (new, _writer, _) = Log::open(world.disk("log"), [7; 24], options).unwrap();
+    assert!(memory_fs.live() == closed, "the old log still writes");
+    let (new, _writer, _) = Log::open(memory_fs.disk("log"), [7; 24], options).unwrap();
     assert_eq!(
-        (new.ends().1, new.committed()),
+        (new.bounds().1, new.committed()),
         (Some(id(0)), Some(id(0))),
         "all submitted entries are present"
     );
@@ -49,39 +49,39 @@ async fn nothing_is_written_after_a_log_is_closed() {
 }
 
 #[tokio::test]
-async fn a_group_can_be_closed_and_opened_again_beside_others() {
-    let world = World::default();
+async fn a_group_can_be_reopened_while_others_stay_open() {
+    let memory_fs = MemoryFs::default();
     let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 1_000 };
-    let (node, writer, _) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
+    let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), [7; 24], options).unwrap();
     let thread = writer.spawn();
     let (first, second) = (node.group(GroupId::SYSTEM).unwrap(), node.group(GroupId(5)).unwrap());
     append(&first, 0);
     append(&second, 0);
     append(&second, 1);
-    assert!(node.group(GroupId(5)).is_err() && node.forget(GroupId(5)).is_err(), "it is open");
+    assert!(node.group(GroupId(5)).is_err() && node.drop_group(GroupId(5)).is_err(), "it is open");
     second.close().await;
     assert!(second.append(vec![entry(2)], FlushCallback::new(|_| {})).is_err());
-    let again = node.group(GroupId(5)).unwrap();
+    let reopened = node.group(GroupId(5)).unwrap();
     second.close().await;
     assert!(node.group(GroupId(5)).is_err(), "an old handle does not close the new one");
-    append(&again, 2);
+    append(&reopened, 2);
     append(&first, 1);
-    again.close().await;
+    reopened.close().await;
     assert_eq!(node.groups(), [GroupId::SYSTEM, GroupId(5)]);
-    node.forget(GroupId(5)).unwrap().await;
+    node.drop_group(GroupId(5)).unwrap().await;
     assert_eq!(node.groups(), [GroupId::SYSTEM]);
     node.close().await;
     thread.join().unwrap();
-    let (node, ..) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
+    let (node, ..) = NodeLog::open(memory_fs.disk("log"), [7; 24], options).unwrap();
     assert_eq!(node.groups(), [GroupId::SYSTEM]);
-    assert_eq!(node.group(GroupId::SYSTEM).unwrap().ends().1, Some(id(1)));
+    assert_eq!(node.group(GroupId::SYSTEM).unwrap().bounds().1, Some(id(1)));
 }
 
 #[tokio::test]
-async fn a_group_whose_entries_were_never_written_is_not_opened_again() {
-    let world = World::default();
+async fn a_group_with_unwritten_entries_cannot_be_reopened() {
+    let memory_fs = MemoryFs::default();
     let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 1_000 };
-    let (node, writer, _) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
+    let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), [7; 24], options).unwrap();
     let log = node.group(GroupId(5)).unwrap();
     append(&log, 0);
     drop(writer);
@@ -90,7 +90,7 @@ async fn a_group_whose_entries_were_never_written_is_not_opened_again() {
 }
 
 /// Checks a backend. `open` opens the same log each time, as a restart does.
-pub(super) fn check_that_a_forgotten_group_begins_empty(open: impl Fn() -> (NodeLog, WriterLoop)) {
+pub(super) fn assert_dropped_group_reopens_empty(open: impl Fn() -> (NodeLog, WriterLoop)) {
     let group = GroupId(5);
     let finish = |writer: &mut WriterLoop, log: Log| {
         let closed = log.close();
@@ -109,9 +109,9 @@ pub(super) fn check_that_a_forgotten_group_begins_empty(open: impl Fn() -> (Node
     log.save_committed(id(19));
     finish(&mut writer, log);
     // The removal and the first records of the new group share a batch. Its entries need two batches.
-    drop(node.forget(group).unwrap());
+    drop(node.drop_group(group).unwrap());
     let log = node.group(group).unwrap();
-    assert_eq!((log.ends(), log.vote(), log.committed()), ((None, None), None, None));
+    assert_eq!((log.bounds(), log.vote(), log.committed()), ((None, None), None, None));
     let large = LogEntry { payload: Bytes::from(vec![1; 9 << 20]), ..entry(0) };
     log.append(vec![large.clone()], FlushCallback::new(|_| {})).unwrap();
     append(&log, 1);
@@ -121,21 +121,21 @@ pub(super) fn check_that_a_forgotten_group_begins_empty(open: impl Fn() -> (Node
     drop((node, writer, log));
     let (node, mut writer) = open();
     let log = node.group(group).unwrap();
-    assert_eq!((log.ends(), log.vote(), log.committed()), ((None, Some(id(0))), None, None));
+    assert_eq!((log.bounds(), log.vote(), log.committed()), ((None, Some(id(0))), None, None));
     assert!(log.read(0..9, usize::MAX).unwrap() == [large]);
     finish(&mut writer, log);
-    drop(node.forget(group).unwrap());
+    drop(node.drop_group(group).unwrap());
     while writer.step() == WriteProgress::Wrote {}
     drop((node, writer));
     assert!(!open().0.groups().contains(&group));
 }
 
 #[test]
-fn a_forgotten_group_begins_empty_again() {
-    let world = World::default();
-    check_that_a_forgotten_group_begins_empty(|| {
+fn a_dropped_group_reopens_empty() {
+    let memory_fs = MemoryFs::default();
+    assert_dropped_group_reopens_empty(|| {
         let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 0 };
-        let (node, writer, _) = NodeLog::open(world.disk("log"), [7; 24], options).unwrap();
+        let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), [7; 24], options).unwrap();
         (node, writer)
     });
 }

@@ -37,7 +37,7 @@ pub(super) struct SegmentStart {
 
 impl Contents {
     /// Returns the state of the system group, which the header of a segment contains.
-    pub(super) fn first_state(&self) -> Checkpoint {
+    pub(super) fn system_state(&self) -> Checkpoint {
         self.groups.get(&GroupId::SYSTEM).copied().unwrap_or_default()
     }
 
@@ -50,24 +50,26 @@ impl Contents {
     /// Updates the contents for one more record, which begins at `offset` of the newest segment.
     pub(super) fn track(&mut self, group: GroupId, record: &LogRecord, offset: u64) {
         self.groups.entry(group).or_default().track(record);
-        let mut located = self.locations.lock();
+        let mut locations = self.locations.lock();
         match record {
             LogRecord::Entry(entry) => {
-                located.add(group, entry.id.index, offset, record.bytes_max());
+                locations.add(group, entry.id.index, offset, record.bytes_max());
                 if let Some(segment) = self.segments.last_mut() {
                     let newest = segment.newest.entry(group).or_default();
                     *newest = entry.id.index.max(*newest);
                 }
             }
-            LogRecord::TruncateAfter(keep) => located.truncate(group, keep.map_or(0, |keep| keep.index + 1)),
-            LogRecord::PurgeUpTo(id) => located.purge(group, id.index),
-            LogRecord::State { is_repeated: true, .. } | LogRecord::Forget => {
+            LogRecord::TruncateAfter(keep) => {
+                locations.truncate(group, keep.map_or(0, |keep| keep.index + 1))
+            }
+            LogRecord::PurgeUpTo(id) => locations.purge(group, id.index),
+            LogRecord::State { is_rewrite: true, .. } | LogRecord::DropGroup => {
                 // The entries in earlier segments are no longer needed.
-                located.forget(group);
+                locations.drop_group(group);
                 for segment in &mut self.segments {
                     segment.newest.remove(&group);
                 }
-                if *record == LogRecord::Forget {
+                if *record == LogRecord::DropGroup {
                     self.groups.remove(&group);
                 }
             }
@@ -79,9 +81,7 @@ impl Contents {
     /// is in the header.
     pub(super) fn states(&self) -> Vec<(GroupId, LogRecord)> {
         let others = self.groups.iter().filter(|(group, _)| **group != GroupId::SYSTEM);
-        others
-            .map(|(group, state)| (*group, LogRecord::State { state: *state, is_repeated: false }))
-            .collect()
+        others.map(|(group, state)| (*group, LogRecord::State { state: *state, is_rewrite: false })).collect()
     }
 
     /// Turns the spare file into a segment that begins with these records.
@@ -98,17 +98,17 @@ impl Contents {
     ) -> io::Result<SegmentStart> {
         let (mut bytes, mut offsets) = (Vec::new(), Vec::with_capacity(records.len()));
         for (count, (group, record)) in records.iter().enumerate() {
-            let place = RecordPosition {
+            let position = RecordPosition {
                 seed: seed(owner, first_sequence),
                 offset: HEADER_BYTES + bytes.len() as u64,
                 batch_first: first_sequence,
                 sequence: first_sequence + count as u64,
             };
-            offsets.push(place.offset);
-            write_record(record, *group, place, &mut bytes);
+            offsets.push(position.offset);
+            write_record(record, *group, position, &mut bytes);
         }
         spare.reserve(HEADER_BYTES + bytes.len() as u64)?;
-        segment::begin(disk, &**spare, first_sequence, owner, &self.first_state(), &bytes)?;
+        segment::begin(disk, &**spare, first_sequence, owner, &self.system_state(), &bytes)?;
         self.begin_segment(first_sequence, Arc::clone(spare), owner);
         for ((group, record), offset) in records.iter().zip(offsets) {
             self.track(*group, record, offset);
@@ -118,7 +118,7 @@ impl Contents {
     }
 
     /// Yields the groups that still need entries of a segment.
-    pub(super) fn needing<'a>(&'a self, segment: &'a SegmentInfo) -> impl Iterator<Item = GroupId> {
+    pub(super) fn pinning_groups<'a>(&'a self, segment: &'a SegmentInfo) -> impl Iterator<Item = GroupId> {
         let needs = |(group, newest): &(&GroupId, &LogIndex)| {
             let purged = self.groups.get(group).map(|state| state.purged);
             purged.is_some_and(|purged| purged.is_none_or(|purged| **newest > purged.index))
@@ -126,15 +126,15 @@ impl Contents {
         segment.newest.iter().filter(needs).map(|(group, _)| *group)
     }
 
-    /// Removes the segments that are no longer needed, wherever they are, and returns their names. All their
-    /// entries are purged or are in a later segment, and every later segment begins with the state to which their
-    /// other records led.
+    /// Removes the segments that are no longer needed, at any position, and returns their names. All their
+    /// entries are purged or are in a later segment, and every later segment begins with the state that their
+    /// other records produced.
     pub(super) fn take_obsolete(&mut self) -> Vec<String> {
         let sealed = self.segments.iter().rev().skip(1).rev();
-        let obsolete = sealed.filter(|segment| self.needing(segment).next().is_none());
-        let gone: Vec<u64> = obsolete.map(|segment| segment.first_sequence).collect();
-        self.segments.retain(|segment| gone.binary_search(&segment.first_sequence).is_err());
-        gone.iter().for_each(|first_sequence| self.locations.lock().end_segment(*first_sequence));
-        gone.into_iter().map(segment::name).collect()
+        let obsolete = sealed.filter(|segment| self.pinning_groups(segment).next().is_none());
+        let removed: Vec<u64> = obsolete.map(|segment| segment.first_sequence).collect();
+        self.segments.retain(|segment| removed.binary_search(&segment.first_sequence).is_err());
+        removed.iter().for_each(|first_sequence| self.locations.lock().end_segment(*first_sequence));
+        removed.into_iter().map(segment::name).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! Tests every kind of corruption of a log in disk. The log must open with its old content, or be rejected
+//! Tests every kind of corruption of a on-disk log. The log must open with its old content, or be rejected
 //! with file and offset. A torn tail must be truncated and reported. The log must never open with other
 //! content, lose entries silently, or panic.
 #![allow(clippy::unwrap_used)]
@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::*;
 use crate::Leadership;
-use crate::disk::world::{Image, World};
+use crate::disk::memory_fs::{Image, MemoryFs};
 
 const OWNER: [u8; 24] = [7; 24];
 const BLOCK: usize = 512;
@@ -27,25 +27,25 @@ fn options(segment_bytes: u64) -> LogOptions {
 }
 
 fn read(image: Image, segment_bytes: u64) -> Result<(Content, Option<Repair>), CorruptionError> {
-    let (log, _, repair) = Log::open(World::after(image).disk("log"), OWNER, options(segment_bytes))?;
+    let (log, _, repair) = Log::open(MemoryFs::from_image(image).disk("log"), OWNER, options(segment_bytes))?;
     let entries = log.read(0..u64::MAX, usize::MAX).unwrap();
-    Ok((Content { entries, purged: log.ends().0, vote: log.vote() }, repair))
+    Ok((Content { entries, purged: log.bounds().0, vote: log.vote() }, repair))
 }
 
 /// Creates a log with votes, entries of many sizes (some of zeros), a truncation, a purge and a commit mark.
-fn make(owner: [u8; 24], segment_bytes: u64, entries: u64) -> (World, Log, WriterLoop) {
-    let world = World::default();
-    let (log, mut writer, _) = Log::open(world.disk("log"), owner, options(segment_bytes)).unwrap();
+fn create_log(owner: [u8; 24], segment_bytes: u64, entries: u64) -> (MemoryFs, Log, WriterLoop) {
+    let memory_fs = MemoryFs::default();
+    let (log, mut writer, _) = Log::open(memory_fs.disk("log"), owner, options(segment_bytes)).unwrap();
     let leader = Leadership { term: 1, node: 2 };
-    let quiet = || FlushCallback::new(|_| {});
-    log.save_vote(Vote { leader, committed: true }, quiet()).unwrap();
+    let noop = || FlushCallback::new(|_| {});
+    log.save_vote(Vote { leader, committed: true }, noop()).unwrap();
     for number in 0..entries {
-        let index = log.ends().1.map_or(0, |last| last.index + 1);
-        // The lengths put the end of a record at many offsets in a block. Blank entries end in zeros.
+        let index = log.bounds().1.map_or(0, |last| last.index + 1);
+        // These lengths make records end at many offsets in a block. Blank entries end in zeros.
         let len = [0, 1, 40, 480, 900, 7, 1_100, 61][number as usize % 8];
         let payload = Bytes::from(vec![(number % 3) as u8; len]);
         let kind = if len == 0 { EntryKind::Blank } else { EntryKind::Normal };
-        log.append(vec![LogEntry { id: LogId { leader, index }, kind, payload }], quiet()).unwrap();
+        log.append(vec![LogEntry { id: LogId { leader, index }, kind, payload }], noop()).unwrap();
         if number == entries / 3 {
             log.truncate_after(log.id_at(index - 1)).unwrap();
         }
@@ -59,7 +59,7 @@ fn make(owner: [u8; 24], segment_bytes: u64, entries: u64) -> (World, Log, Write
         }
     }
     while writer.step() == WriteProgress::Wrote {}
-    (world, log, writer)
+    (memory_fs, log, writer)
 }
 
 fn segments(image: &Image) -> Vec<String> {
@@ -67,15 +67,15 @@ fn segments(image: &Image) -> Vec<String> {
 }
 
 /// Opens the log and returns whether it was rejected. Panics if the log opens with other content than before.
-fn assert_rejected_or_same(image: Image, segment_bytes: u64, before: &Content, what: &str) -> bool {
+fn assert_rejected_or_same(image: Image, segment_bytes: u64, before: &Content, case: &str) -> bool {
     match read(image, segment_bytes) {
-        Err(CorruptionError::Corrupt { file, what: why, .. }) => {
-            assert!(file.starts_with("log/") && !why.is_empty(), "{what}: {file}: {why}");
+        Err(CorruptionError::Corrupt { file, message: reason, .. }) => {
+            assert!(file.starts_with("log/") && !reason.is_empty(), "{case}: {file}: {reason}");
             true
         }
-        Err(other) => panic!("{what}: {other}"),
+        Err(other) => panic!("{case}: {other}"),
         Ok((content, _)) => {
-            assert!(content == *before, "{what}: the log opens with different content");
+            assert!(content == *before, "{case}: the log opens with different content");
             false
         }
     }
@@ -83,8 +83,8 @@ fn assert_rejected_or_same(image: Image, segment_bytes: u64, before: &Content, w
 
 #[test]
 fn every_flipped_bit_is_rejected_or_harmless() {
-    let (world, ..) = make(OWNER, 4096, 24);
-    let image = world.live();
+    let (memory_fs, ..) = create_log(OWNER, 4096, 24);
+    let image = memory_fs.live();
     let (before, repair) = read(image.clone(), 4096).unwrap();
     assert!(repair.is_none() && before.entries.len() > 5 && before.purged.is_some());
     let (mut flips, mut rejected) = (0, 0);
@@ -92,8 +92,8 @@ fn every_flipped_bit_is_rejected_or_harmless() {
         for bit in 0..image.content("log", &name).unwrap().len() * 8 {
             let mut image = image.clone();
             image.content_mut("log", &name)[bit / 8] ^= 1 << (bit % 8);
-            let what = format!("{name}, byte {}, bit {}", bit / 8, bit % 8);
-            rejected += usize::from(assert_rejected_or_same(image, 4096, &before, &what));
+            let case = format!("{name}, byte {}, bit {}", bit / 8, bit % 8);
+            rejected += usize::from(assert_rejected_or_same(image, 4096, &before, &case));
             flips += 1;
         }
     }
@@ -103,8 +103,8 @@ fn every_flipped_bit_is_rejected_or_harmless() {
 
 #[test]
 fn a_thousand_flipped_bits_of_a_larger_log_are_rejected_or_harmless() {
-    let (world, ..) = make(OWNER, 128 << 10, 2_000);
-    let image = world.live();
+    let (memory_fs, ..) = create_log(OWNER, 128 << 10, 2_000);
+    let image = memory_fs.live();
     let (before, _) = read(image.clone(), 128 << 10).unwrap();
     let names = segments(&image);
     assert!(names.len() > 3, "{names:?}");
@@ -121,20 +121,20 @@ fn a_thousand_flipped_bits_of_a_larger_log_are_rejected_or_harmless() {
 }
 
 #[test]
-fn a_tail_torn_at_any_byte_is_cut_and_reported() {
-    let (world, ..) = make(OWNER, 64 << 10, 60);
-    let image = world.live();
+fn a_tail_torn_at_any_byte_is_truncated_and_reported() {
+    let (memory_fs, ..) = create_log(OWNER, 64 << 10, 60);
+    let image = memory_fs.live();
     let name = segments(&image).pop().unwrap();
-    let whole = image.content("log", &name).unwrap().clone();
-    let end = whole.iter().rposition(|byte| *byte != 0).unwrap() + 1;
+    let original = image.content("log", &name).unwrap().clone();
+    let end = original.iter().rposition(|byte| *byte != 0).unwrap() + 1;
     let (before, _) = read(image.clone(), 64 << 10).unwrap();
     let mut boundaries = BTreeMap::new();
     for at in end - 4096..=end {
         // Either the file ends at this byte, or only zeros follow.
-        for is_cut in [true, false] {
+        for is_truncated in [true, false] {
             let mut image = image.clone();
             let content = image.content_mut("log", &name);
-            if is_cut {
+            if is_truncated {
                 content.truncate(at)
             } else {
                 content[at..].fill(0)
@@ -158,10 +158,10 @@ fn a_tail_torn_at_any_byte_is_cut_and_reported() {
 #[test]
 fn a_lost_block_before_the_last_batch_is_rejected() {
     for block in [BLOCK, 4096] {
-        let (world, ..) = make(OWNER, 16 << 10, 80);
-        let image = world.live();
+        let (memory_fs, ..) = create_log(OWNER, 16 << 10, 80);
+        let image = memory_fs.live();
         let (before, _) = read(image.clone(), 16 << 10).unwrap();
-        let last_batch = world.last_write();
+        let last_batch = memory_fs.last_write();
         let (mut tried, mut rejected) = (0, 0);
         for name in segments(&image) {
             let len = image.content("log", &name).unwrap().len();
@@ -175,8 +175,8 @@ fn a_lost_block_before_the_last_batch_is_rejected() {
                 }
                 content[start..end].fill(0);
                 tried += 1;
-                let what = format!("{name}: {block} bytes at {start} lost");
-                rejected += usize::from(assert_rejected_or_same(image, 16 << 10, &before, &what));
+                let case = format!("{name}: {block} bytes at {start} lost");
+                rejected += usize::from(assert_rejected_or_same(image, 16 << 10, &before, &case));
             }
         }
         assert!(tried > 5 && rejected == tried, "{tried} lost, {rejected} rejected");
@@ -184,21 +184,21 @@ fn a_lost_block_before_the_last_batch_is_rejected() {
 }
 
 #[test]
-fn an_older_block_put_back_is_rejected() {
+fn a_stale_block_is_rejected() {
     // The log grows after `earlier` was taken. Then blocks of the earlier files are put into the later ones.
-    let (world, log, mut writer) = make(OWNER, 64 << 10, 40);
-    let earlier = world.live();
+    let (memory_fs, log, mut writer) = create_log(OWNER, 64 << 10, 40);
+    let earlier = memory_fs.live();
     let leader = Leadership { term: 1, node: 2 };
     for number in 0..20_u8 {
-        let id = LogId { leader, index: log.ends().1.unwrap().index + 1 };
+        let id = LogId { leader, index: log.bounds().1.unwrap().index + 1 };
         let payload = Bytes::from(vec![number + 1; 200]);
         log.append(vec![LogEntry { id, kind: EntryKind::Normal, payload }], FlushCallback::new(|_| {}))
             .unwrap();
         while writer.step() == WriteProgress::Wrote {}
     }
-    let image = world.live();
+    let image = memory_fs.live();
     let (before, _) = read(image.clone(), 64 << 10).unwrap();
-    let last_batch = world.last_write();
+    let last_batch = memory_fs.last_write();
     let mut tried = 0;
     for name in segments(&image) {
         let Some(old) = earlier.content("log", &name) else { continue };
@@ -226,31 +226,31 @@ fn an_older_block_put_back_is_rejected() {
 }
 
 #[test]
-fn swapped_and_repeated_records_are_rejected() {
-    let (world, log, mut writer) = make(OWNER, 64 << 10, 6);
+fn swapped_and_duplicated_records_are_rejected() {
+    let (memory_fs, log, mut writer) = create_log(OWNER, 64 << 10, 6);
     let leader = Leadership { term: 1, node: 2 };
-    let start = world.last_write().end();
+    let start = memory_fs.last_write().end();
     for number in 0..6_u8 {
-        let id = LogId { leader, index: log.ends().1.unwrap().index + 1 };
+        let id = LogId { leader, index: log.bounds().1.unwrap().index + 1 };
         let payload = Bytes::from(vec![number; 100]);
         log.append(vec![LogEntry { id, kind: EntryKind::Normal, payload }], FlushCallback::new(|_| {}))
             .unwrap();
         while writer.step() == WriteProgress::Wrote {}
     }
-    let image = world.live();
+    let image = memory_fs.live();
     let name = segments(&image).pop().unwrap();
     let (before, _) = read(image.clone(), 64 << 10).unwrap();
-    let extent = (world.last_write().end() - start) / 6;
+    let extent = (memory_fs.last_write().end() - start) / 6;
     for (from, to) in [(0, 1), (0, 5), (2, 3), (4, 5), (5, 4)] {
-        let place = |number: usize| start + number * extent..start + (number + 1) * extent;
+        let record_range = |number: usize| start + number * extent..start + (number + 1) * extent;
         let mut swapped = image.clone();
         let content = swapped.content_mut("log", &name);
-        let (first, second) = (content[place(from)].to_vec(), content[place(to)].to_vec());
-        content[place(from)].copy_from_slice(&second);
-        content[place(to)].copy_from_slice(&first);
+        let (first, second) = (content[record_range(from)].to_vec(), content[record_range(to)].to_vec());
+        content[record_range(from)].copy_from_slice(&second);
+        content[record_range(to)].copy_from_slice(&first);
         assert!(assert_rejected_or_same(swapped, 64 << 10, &before, &format!("{from} and {to} swapped")));
         let mut repeated = image.clone();
-        repeated.content_mut("log", &name)[place(to)].copy_from_slice(&first);
+        repeated.content_mut("log", &name)[record_range(to)].copy_from_slice(&first);
         assert!(assert_rejected_or_same(
             repeated,
             64 << 10,
@@ -263,8 +263,8 @@ fn swapped_and_repeated_records_are_rejected() {
 #[test]
 fn missing_segments_are_rejected() {
     // Nothing in this log is purged, so its first segment is needed.
-    let world = World::default();
-    let (log, mut writer, _) = Log::open(world.disk("log"), OWNER, options(4096)).unwrap();
+    let memory_fs = MemoryFs::default();
+    let (log, mut writer, _) = Log::open(memory_fs.disk("log"), OWNER, options(4096)).unwrap();
     for index in 5..40 {
         let id = LogId { leader: Leadership { term: 0, node: 0 }, index };
         let payload = Bytes::from(vec![1; 400]);
@@ -272,13 +272,13 @@ fn missing_segments_are_rejected() {
         log.append(vec![entry], FlushCallback::new(|_| {})).unwrap();
         while writer.step() == WriteProgress::Wrote {}
     }
-    let mut image = world.live();
+    let mut image = memory_fs.live();
     image.remove("log", "0000000000000000.wal");
     let error = read(image, 4096).unwrap_err().to_string();
     assert!(error.contains("the segments before it are missing"), "{error}");
 
-    let (world, ..) = make(OWNER, 4096, 40);
-    let image = world.live();
+    let (memory_fs, ..) = create_log(OWNER, 4096, 40);
+    let image = memory_fs.live();
     let names = segments(&image);
     assert!(names.len() >= 4, "{names:?}");
     let (before, _) = read(image.clone(), 4096).unwrap();
@@ -292,20 +292,20 @@ fn missing_segments_are_rejected() {
 #[test]
 fn segments_and_records_of_another_node_are_rejected() {
     let other = [8; 24];
-    let ((world, ..), (foreign, ..)) = (make(OWNER, 4096, 40), make(other, 4096, 40));
-    let (image, foreign) = (world.live(), foreign.live());
+    let ((memory_fs, ..), (foreign, ..)) = (create_log(OWNER, 4096, 40), create_log(other, 4096, 40));
+    let (image, foreign) = (memory_fs.live(), foreign.live());
     let (before, _) = read(image.clone(), 4096).unwrap();
     let names = segments(&image);
     assert_eq!(names, segments(&foreign), "the two logs have the same shape");
     for name in &names {
-        let there = foreign.content("log", name).unwrap();
+        let foreign_bytes = foreign.content("log", name).unwrap();
         let mut with_segment = image.clone();
-        with_segment.put("log", name, there.clone());
+        with_segment.put("log", name, foreign_bytes.clone());
         let error = read(with_segment, 4096).unwrap_err().to_string();
         assert!(error.contains(name.as_str()) && error.contains("another cluster or node"), "{error}");
-        // The records are at the same place and have the same sequence numbers, but belong to another node.
+        // The records have the same offsets and sequence numbers, but belong to another node.
         let mut with_records = image.clone();
-        with_records.content_mut("log", name)[BLOCK..].copy_from_slice(&there[BLOCK..]);
+        with_records.content_mut("log", name)[BLOCK..].copy_from_slice(&foreign_bytes[BLOCK..]);
         assert!(assert_rejected_or_same(with_records, 4096, &before, &format!("{name}: foreign records")));
     }
     // A segment under the name of another segment.
@@ -317,8 +317,8 @@ fn segments_and_records_of_another_node_are_rejected() {
 
 #[test]
 fn a_newer_log_version_is_reported() {
-    let (world, ..) = make(OWNER, 4096, 10);
-    let mut image = world.live();
+    let (memory_fs, ..) = create_log(OWNER, 4096, 10);
+    let mut image = memory_fs.live();
     let name = segments(&image).pop().unwrap();
     let content = image.content_mut("log", &name);
     content[8] = 9;

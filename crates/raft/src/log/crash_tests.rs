@@ -1,13 +1,13 @@
 //! Tests recovery from every state that a crash may leave. The calls of a scripted run are recorded. For
-//! every point of the run the states that the model of [`crate::disk::world`] allows are built, and the log
+//! every point of the run the states that the model of [`crate::disk::memory_fs`] allows are built, and the log
 //! is opened on each.
 //!
 //! The log is one stream. So the recovered log must be exactly the state after some number of records: at
 //! least as many as were acknowledged, and at most as many as were requested. What recovery reported, and
 //! what was appended after it, must also survive the next crash.
 //!
-//! Two groups share the log. One of them is idle most of the time, so that its old entries are repeated in later
-//! segments.
+//! Two groups share the log. One of them is idle most of the time, so that its old entries are rewritten in
+//! later segments.
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
@@ -17,9 +17,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 
 use super::*;
-use crate::consensus::snapshot_head::SnapshotHead;
+use crate::consensus::snapshot_header::SnapshotHeader;
 use crate::consensus::snapshots::SnapshotStore;
-use crate::disk::world::{Call, Fault, Image, World, crash_states, describe, synced_only};
+use crate::disk::memory_fs::{Call, Fault, Image, MemoryFs, crash_states, describe, synced_only};
 use crate::{GroupId, Leadership};
 
 const OWNER: [u8; 24] = [7; 24];
@@ -39,14 +39,14 @@ struct GroupContent {
 /// The log content of every group.
 type AllContent = [GroupContent; 2];
 
-fn all(logs: &[Log; 2]) -> AllContent {
-    logs.each_ref().map(GroupContent::of)
+fn read_all(logs: &[Log; 2]) -> AllContent {
+    logs.each_ref().map(GroupContent::new)
 }
 
 impl GroupContent {
-    fn of(log: &Log) -> GroupContent {
+    fn new(log: &Log) -> GroupContent {
         let entries = log.read(0..u64::MAX, usize::MAX).unwrap();
-        GroupContent { entries, purged: log.ends().0, vote: log.vote() }
+        GroupContent { entries, purged: log.bounds().0, vote: log.vote() }
     }
 
     fn last(&self) -> Option<LogId> {
@@ -56,17 +56,17 @@ impl GroupContent {
 
 /// A scripted run with a seed. It records what was requested and what was acknowledged at each time.
 struct Run {
-    world: World,
+    memory_fs: MemoryFs,
     logs: [Log; 2],
     writer: WriterLoop,
     snapshots: [SnapshotStore; 2],
     random: u64,
     /// The index in [`GROUPS`] of the group for which the next request is made.
-    at: usize,
+    group: usize,
     term: [u64; 2],
     committed: [Option<LogId>; 2],
-    /// The state after each record. `held[0]` is the empty log.
-    held: Vec<AllContent>,
+    /// The state after each record. `states[0]` is the empty log.
+    states: Vec<AllContent>,
     /// The number of records that are known to be durable.
     acknowledged: Arc<AtomicUsize>,
     /// (calls made, records acknowledged, records requested), recorded whenever one of the last two changed.
@@ -75,20 +75,20 @@ struct Run {
 
 impl Run {
     fn new(seed: u64) -> Run {
-        let world = World::default();
-        let (logs, writer, repair) = open(&world).unwrap();
+        let memory_fs = MemoryFs::default();
+        let (logs, writer, repair) = open(&memory_fs).unwrap();
         assert!(repair.is_none(), "a new log needs no repair");
-        let snapshots = SNAPSHOTS.map(|name| SnapshotStore::open(world.disk(name), [7; 16]).unwrap());
+        let snapshots = SNAPSHOTS.map(|name| SnapshotStore::open(memory_fs.disk(name), [7; 16]).unwrap());
         let mut run = Run {
-            world,
+            memory_fs,
             logs,
             writer,
             snapshots,
             random: seed,
-            at: 0,
+            group: 0,
             term: [0; 2],
             committed: [None; 2],
-            held: vec![AllContent::default()],
+            states: vec![AllContent::default()],
             acknowledged: Arc::default(),
             timeline: Vec::new(),
         };
@@ -96,36 +96,37 @@ impl Run {
         run
     }
 
-    fn draw(&mut self, below: u64) -> u64 {
+    fn draw(&mut self, bound: u64) -> u64 {
         self.random =
             self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.random >> 33) % below
+        (self.random >> 33) % bound
     }
 
-    fn now(&self) -> &GroupContent {
-        &self.held.last().unwrap()[self.at]
+    fn current(&self) -> &GroupContent {
+        &self.states.last().unwrap()[self.group]
     }
 
     fn log(&self) -> &Log {
-        &self.logs[self.at]
+        &self.logs[self.group]
     }
 
     fn record_time(&mut self) {
-        let now = (self.world.call_count(), self.acknowledged.load(Ordering::Relaxed), self.held.len() - 1);
+        let now =
+            (self.memory_fs.call_count(), self.acknowledged.load(Ordering::Relaxed), self.states.len() - 1);
         self.timeline.push(now);
     }
 
     fn track(&mut self, change: impl FnOnce(&mut GroupContent)) {
-        let mut held = self.held.last().unwrap().clone();
-        change(&mut held[self.at]);
-        self.held.push(held);
+        let mut content = self.states.last().unwrap().clone();
+        change(&mut content[self.group]);
+        self.states.push(content);
         self.record_time();
     }
 
     /// Returns a callback for the next `records` records. When it is called, they and all records before them
     /// are acknowledged.
     fn callback(&self, records: usize) -> FlushCallback {
-        let (acknowledged, number) = (Arc::clone(&self.acknowledged), self.held.len() - 1 + records);
+        let (acknowledged, number) = (Arc::clone(&self.acknowledged), self.states.len() - 1 + records);
         FlushCallback::new(move |outcome| {
             assert!(outcome.is_ok(), "a write failed: {outcome:?}");
             assert!(acknowledged.load(Ordering::Relaxed) < number, "acknowledged out of order");
@@ -134,16 +135,16 @@ impl Run {
     }
 
     fn vote(&mut self) {
-        self.term[self.at] += 1 + self.draw(2);
+        self.term[self.group] += 1 + self.draw(2);
         let node = self.draw(3) + 1;
-        let vote = Vote { leader: Leadership { term: self.term[self.at], node }, committed: true };
+        let vote = Vote { leader: Leadership { term: self.term[self.group], node }, committed: true };
         self.log().save_vote(vote, self.callback(1)).unwrap();
-        self.track(|held| held.vote = Some(vote));
+        self.track(|content| content.vote = Some(vote));
     }
 
     fn append(&mut self) {
-        let leader = self.now().vote.map_or(Leadership { term: 0, node: 0 }, |vote| vote.leader);
-        let first = self.now().last().map_or(0, |last| last.index + 1);
+        let leader = self.current().vote.map_or(Leadership { term: 0, node: 0 }, |vote| vote.leader);
+        let first = self.current().last().map_or(0, |last| last.index + 1);
         let count = 1 + self.draw(3);
         let entries: Vec<LogEntry> = (first..first + count)
             .map(|index| {
@@ -155,37 +156,40 @@ impl Run {
             })
             .collect();
         self.log().append(entries.clone(), self.callback(entries.len())).unwrap();
-        entries.into_iter().for_each(|entry| self.track(|held| held.entries.push(entry)));
+        entries.into_iter().for_each(|entry| self.track(|content| content.entries.push(entry)));
     }
 
     fn truncate(&mut self) {
-        let from = self.committed[self.at].map_or(0, |id| id.index + 1);
-        let Some(last) = self.now().last().filter(|last| last.index > from) else { return };
+        let from = self.committed[self.group].map_or(0, |id| id.index + 1);
+        let Some(last) = self.current().last().filter(|last| last.index > from) else { return };
         let index = from + self.draw(last.index - from);
         let keep = self.log().id_at(index);
         self.log().truncate_after(keep).unwrap();
-        self.track(|held| held.entries.retain(|entry| Some(entry.id) <= keep));
+        self.track(|content| content.entries.retain(|entry| Some(entry.id) <= keep));
     }
 
     fn commit(&mut self) {
-        let Some(last) = self.now().last() else { return };
-        let before = self.committed[self.at];
+        let Some(last) = self.current().last() else { return };
+        let before = self.committed[self.group];
         let from = before.map_or(0, |id| id.index);
         let index = from + self.draw(last.index - from + 1);
         let committed = self.log().id_at(index).max(before);
-        self.committed[self.at] = committed;
+        self.committed[self.group] = committed;
         self.log().save_committed(committed.unwrap());
     }
 
-    /// Writes a snapshot of what is committed, and then purges it from the log.
+    /// Snapshots the committed entries, then purges them.
     fn snapshot(&mut self) {
-        let Some(id) = self.committed[self.at].filter(|id| Some(*id) > self.now().purged) else { return };
-        let head = SnapshotHead { last: Some(id), membership_id: None, membership: Bytes::new(), ids_max: 0 };
-        self.snapshots[self.at].write(&head, |out| out.write_all(&[1; 1_500])).unwrap();
+        let Some(id) = self.committed[self.group].filter(|id| Some(*id) > self.current().purged) else {
+            return;
+        };
+        let header =
+            SnapshotHeader { last: Some(id), membership_id: None, membership: Bytes::new(), ids_max: 0 };
+        self.snapshots[self.group].write(&header, |out| out.write_all(&[1; 1_500])).unwrap();
         self.log().purge(id).unwrap();
-        self.track(|held| {
-            held.purged = Some(id);
-            held.entries.retain(|entry| entry.id.index > id.index);
+        self.track(|content| {
+            content.purged = Some(id);
+            content.entries.retain(|entry| entry.id.index > id.index);
         });
     }
 
@@ -195,11 +199,11 @@ impl Run {
         }
     }
 
-    fn go(&mut self, records: usize) {
+    fn run_script(&mut self, records: usize) {
         self.append();
         self.vote();
-        while self.held.len() <= records {
-            self.at = usize::from(self.draw(30) == 0);
+        while self.states.len() <= records {
+            self.group = usize::from(self.draw(30) == 0);
             match self.draw(20) {
                 0 => self.vote(),
                 1..=11 => self.append(),
@@ -220,20 +224,20 @@ impl Run {
     /// made. A crash at that point may leave any number of records between the two.
     fn bounds(&self, calls: usize) -> (usize, usize) {
         // The last sample taken before the next call.
-        let then = self.timeline.iter().rev().find(|(made, ..)| *made <= calls);
-        then.map_or((0, 0), |(_, acknowledged, asked)| (*acknowledged, *asked))
+        let sample = self.timeline.iter().rev().find(|(call_count, ..)| *call_count <= calls);
+        sample.map_or((0, 0), |(_, acknowledged, requested)| (*acknowledged, *requested))
     }
 }
 
-fn open(world: &World) -> Result<([Log; 2], WriterLoop, Option<Repair>), CorruptionError> {
-    let (node, writer, repair) = NodeLog::open(world.disk("log"), OWNER, OPTIONS)?;
+fn open(memory_fs: &MemoryFs) -> Result<([Log; 2], WriterLoop, Option<Repair>), CorruptionError> {
+    let (node, writer, repair) = NodeLog::open(memory_fs.disk("log"), OWNER, OPTIONS)?;
     Ok((GROUPS.map(|group| node.group(group).unwrap()), writer, repair))
 }
 
 /// Appends one entry and waits until it is acknowledged.
 fn append_one(log: &Log, writer: &mut WriterLoop, fill: u8) {
     let leader = log.vote().map_or(Leadership { term: 0, node: 0 }, |vote| vote.leader);
-    let index = log.ends().1.map_or(0, |last| last.index + 1);
+    let index = log.bounds().1.map_or(0, |last| last.index + 1);
     let payload = Bytes::from(vec![fill; 40]);
     let entry = LogEntry { id: LogId { leader, index }, kind: EntryKind::Normal, payload };
     let notified = Arc::new(AtomicUsize::new(0));
@@ -248,102 +252,119 @@ fn append_one(log: &Log, writer: &mut WriterLoop, fill: u8) {
 }
 
 #[derive(Default)]
-struct Tally {
+struct Stats {
     states: usize,
     repaired: usize,
     second_states: usize,
 }
 
 /// Opens the log in one crash state and checks it. Then simulates further crashes.
-fn check(run: &Run, calls: usize, image: &Image, tally: &mut Tally) {
-    tally.states += 1;
-    let here = || format!("after {calls} calls, {}", describe(image));
-    let world = World::after(image.clone());
+fn check(run: &Run, calls: usize, image: &Image, stats: &mut Stats) {
+    stats.states += 1;
+    let context = || format!("after {calls} calls, {}", describe(image));
+    let memory_fs = MemoryFs::from_image(image.clone());
     let (logs, mut writer, repair) =
-        open(&world).unwrap_or_else(|error| panic!("{}: the log does not open: {error}", here()));
-    tally.repaired += usize::from(repair.is_some());
-    let (acknowledged, asked) = run.bounds(calls);
-    let found = all(&logs);
-    let fits = (acknowledged..=asked).rev().any(|count| run.held[count] == found);
+        open(&memory_fs).unwrap_or_else(|error| panic!("{}: the log does not open: {error}", context()));
+    stats.repaired += usize::from(repair.is_some());
+    let (acknowledged, requested) = run.bounds(calls);
+    let found = read_all(&logs);
+    let is_valid = (acknowledged..=requested).rev().any(|count| run.states[count] == found);
     assert!(
-        fits,
-        "{}: {acknowledged} records were acknowledged, {asked} requested, but the log matches no state in between: {found:?}",
-        here()
+        is_valid,
+        "{}: {acknowledged} records were acknowledged, {requested} requested, but the log matches no state in between: {found:?}",
+        context()
     );
     // A snapshot must cover everything that is purged.
-    for (held, name) in found.iter().zip(SNAPSHOTS) {
-        let snapshots = SnapshotStore::open(world.disk(name), [7; 16]).unwrap();
-        let covered = snapshots.newest().unwrap().and_then(|(_, head)| head.last);
-        assert!(held.purged <= covered, "{}: purged up to {:?}, snapshot {covered:?}", here(), held.purged);
+    for (content, name) in found.iter().zip(SNAPSHOTS) {
+        let snapshots = SnapshotStore::open(memory_fs.disk(name), [7; 16]).unwrap();
+        let covered = snapshots.newest().unwrap().and_then(|(_, header)| header.last);
+        assert!(
+            content.purged <= covered,
+            "{}: purged up to {:?}, snapshot {covered:?}",
+            context(),
+            content.purged
+        );
     }
     // The recovered log must be durable. Here the machine stops before anything else is written.
-    let second = synced_only(image, &world.calls());
-    let (again, ..) = open(&World::after(second)).unwrap();
-    assert_eq!(all(&again), found, "{}: the recovered log was not durable", here());
+    let second = synced_only(image, &memory_fs.calls());
+    let (reopened, ..) = open(&MemoryFs::from_image(second)).unwrap();
+    assert_eq!(read_all(&reopened), found, "{}: the recovered log was not durable", context());
     // The log must accept further entries.
     append_one(&logs[0], &mut writer, 0xEE);
-    let grown = all(&logs);
-    let second = World::after(synced_only(image, &world.calls()));
-    let (again, _, repair) = open(&second).unwrap();
-    assert!(repair.is_none(), "{}: the truncated tail is still present", here());
-    assert_eq!(all(&again), grown, "{}: entries appended after recovery are missing", here());
+    let grown = read_all(&logs);
+    let second = MemoryFs::from_image(synced_only(image, &memory_fs.calls()));
+    let (reopened, _, repair) = open(&second).unwrap();
+    assert!(repair.is_none(), "{}: the truncated tail is still present", context());
+    assert_eq!(read_all(&reopened), grown, "{}: entries appended after recovery are missing", context());
     // For every fortieth state, also crash in the middle of this recovery and this append.
-    if tally.states.is_multiple_of(40) {
-        crash_states(image, &world.calls(), |_, image| {
-            tally.second_states += 1;
-            let (again, ..) = open(&World::after(image.clone()))
+    if stats.states.is_multiple_of(40) {
+        crash_states(image, &memory_fs.calls(), |_, image| {
+            stats.second_states += 1;
+            let (reopened, ..) = open(&MemoryFs::from_image(image.clone()))
                 .unwrap_or_else(|error| panic!("a second crash, {}: {error}", describe(&image)));
-            let again = all(&again);
-            assert!(again == found || again == grown, "a second crash, {}: {again:?}", describe(&image));
+            let reopened = read_all(&reopened);
+            assert!(
+                reopened == found || reopened == grown,
+                "a second crash, {}: {reopened:?}",
+                describe(&image)
+            );
         });
     }
 }
 
 #[test]
-fn every_state_a_crash_may_leave_is_recovered_from() {
-    let mut tally = Tally::default();
+fn the_log_recovers_from_every_crash_state() {
+    let mut stats = Stats::default();
     for seed in 1..=6 {
         let mut run = Run::new(seed);
-        run.go(400);
-        let calls = run.world.calls();
+        run.run_script(400);
+        let calls = run.memory_fs.calls();
         let rotations =
             calls.iter().filter(|call| matches!(call, Call::Rename { to, .. } if to.0 == "log")).count();
         assert!(calls.len() > 300 && rotations > 10, "{} calls, {rotations} segments", calls.len());
-        crash_states(&Image::default(), &calls, |made, image| check(&run, made, &image, &mut tally));
+        crash_states(&Image::default(), &calls, |call_count, image| {
+            check(&run, call_count, &image, &mut stats)
+        });
     }
     println!(
         "{} crash states, {} of them repaired, {} second crashes",
-        tally.states, tally.repaired, tally.second_states
+        stats.states, stats.repaired, stats.second_states
     );
-    assert!(tally.states >= 10_000, "only {} states", tally.states);
-    assert!(tally.repaired > 100, "too few torn states: {}", tally.repaired);
+    assert!(stats.states >= 10_000, "only {} states", stats.states);
+    assert!(stats.repaired > 100, "too few torn states: {}", stats.repaired);
 }
 
 #[test]
 fn data_recovered_after_a_kill_survives_a_power_failure() {
     let mut run = Run::new(7);
-    run.go(150);
-    let calls = run.world.calls();
-    for made in 0..=calls.len() {
+    run.run_script(150);
+    let calls = run.memory_fs.calls();
+    for call_count in 0..=calls.len() {
         // The process is killed here and started again on the same machine, whose memory still holds what was
         // never synced.
-        let world = World::replaying(&calls[..made]);
-        let (logs, mut writer, _) = open(&world).unwrap();
-        let found = all(&logs);
-        let (after, ..) = open(&World::after(synced_only(&Image::default(), &world.calls()))).unwrap();
-        assert_eq!(all(&after), found, "after {made} calls: the recovered log was not durable");
+        let memory_fs = MemoryFs::from_calls(&calls[..call_count]);
+        let (logs, mut writer, _) = open(&memory_fs).unwrap();
+        let found = read_all(&logs);
+        let (after, ..) =
+            open(&MemoryFs::from_image(synced_only(&Image::default(), &memory_fs.calls()))).unwrap();
+        assert_eq!(read_all(&after), found, "after {call_count} calls: the recovered log was not durable");
         append_one(&logs[0], &mut writer, 0xEE);
-        let grown = all(&logs);
-        let (after, ..) = open(&World::after(synced_only(&Image::default(), &world.calls()))).unwrap();
-        assert_eq!(all(&after), grown, "after {made} calls: entries appended after recovery are missing");
+        let grown = read_all(&logs);
+        let (after, ..) =
+            open(&MemoryFs::from_image(synced_only(&Image::default(), &memory_fs.calls()))).unwrap();
+        assert_eq!(
+            read_all(&after),
+            grown,
+            "after {call_count} calls: entries appended after recovery are missing"
+        );
     }
 }
 
 #[test]
 fn a_commit_mark_never_precedes_its_entry() {
-    let world = World::default();
+    let memory_fs = MemoryFs::default();
     let options = LogOptions { segment_bytes: 64 << 20, ..OPTIONS };
-    let (log, mut writer, _) = Log::open(world.disk("log"), OWNER, options).unwrap();
+    let (log, mut writer, _) = Log::open(memory_fs.disk("log"), OWNER, options).unwrap();
     let leader = Leadership { term: 0, node: 0 };
     let entry = |index, len| LogEntry {
         id: LogId { leader, index },
@@ -356,23 +377,24 @@ fn a_commit_mark_never_precedes_its_entry() {
     }
     log.save_committed(LogId { leader, index: 3 });
     assert!(writer.step() == WriteProgress::Wrote, "there was something to write");
-    let (half, ..) = Log::open(World::after(world.live()).disk("log"), OWNER, options).unwrap();
-    assert_eq!(half.ends().1.unwrap().index, 1, "the first batch holds two entries");
+    let (half, ..) = Log::open(MemoryFs::from_image(memory_fs.live()).disk("log"), OWNER, options).unwrap();
+    assert_eq!(half.bounds().1.unwrap().index, 1, "the first batch holds two entries");
     assert_eq!(half.committed(), None, "a mark is on disk before its entry");
     while writer.step() == WriteProgress::Wrote {}
-    let (whole, ..) = Log::open(World::after(world.live()).disk("log"), OWNER, options).unwrap();
-    assert_eq!(whole.committed(), Some(LogId { leader, index: 3 }));
+    let (complete, ..) =
+        Log::open(MemoryFs::from_image(memory_fs.live()).disk("log"), OWNER, options).unwrap();
+    assert_eq!(complete.committed(), Some(LogId { leader, index: 3 }));
 }
 
 #[test]
 fn a_clean_stop_leaves_the_same_log_and_nothing_to_repair() {
     let mut run = Run::new(3);
-    run.go(100);
-    let now = all(&run.logs);
-    assert_eq!(&now, run.held.last().unwrap(), "the log in memory and the model disagree");
-    let (logs, _, repair) = open(&World::after(run.world.live())).unwrap();
+    run.run_script(100);
+    let now = read_all(&run.logs);
+    assert_eq!(&now, run.states.last().unwrap(), "the log in memory and the model disagree");
+    let (logs, _, repair) = open(&MemoryFs::from_image(run.memory_fs.live())).unwrap();
     assert!(repair.is_none(), "{repair:?}");
-    assert_eq!(all(&logs), now);
+    assert_eq!(read_all(&logs), now);
     assert_eq!(
         logs.map(|log| log.committed()),
         run.committed,
@@ -387,7 +409,7 @@ fn recovery_rewrites_data_after_a_failed_sync() {
         run.append();
         run.vote();
         run.flush();
-        run.world.set_fault(Some(Fault::Sync(nth)));
+        run.memory_fs.set_fault(Some(Fault::Sync(nth)));
         let failed = Arc::new(AtomicUsize::new(0));
         for number in 0..20_u8 {
             let counter = Arc::clone(&failed);
@@ -397,23 +419,24 @@ fn recovery_rewrites_data_after_a_failed_sync() {
                 assert!(before == 0 || outcome.is_err(), "acknowledged after a failed sync");
             });
             let id = LogId {
-                leader: run.now().vote.unwrap().leader,
-                index: run.log().ends().1.unwrap().index + 1,
+                leader: run.current().vote.unwrap().leader,
+                index: run.log().bounds().1.unwrap().index + 1,
             };
             let payload = Bytes::from(vec![number; 300]);
             run.log().append(vec![LogEntry { id, kind: EntryKind::Normal, payload }], notified).unwrap();
             run.writer.step();
         }
         assert!(failed.load(Ordering::Relaxed) > 0, "the fault did not trigger");
-        let calls = run.world.call_count();
+        let calls = run.memory_fs.call_count();
         // The process starts again on the same machine. What it reads may exist in memory only.
-        let (logs, ..) = open(&run.world).unwrap();
-        assert!(run.world.call_count() > calls, "recovery wrote nothing");
-        let believed = all(&logs);
-        let (after, ..) = open(&World::after(synced_only(&Image::default(), &run.world.calls()))).unwrap();
+        let (logs, ..) = open(&run.memory_fs).unwrap();
+        assert!(run.memory_fs.call_count() > calls, "recovery wrote nothing");
+        let recovered = read_all(&logs);
+        let (after, ..) =
+            open(&MemoryFs::from_image(synced_only(&Image::default(), &run.memory_fs.calls()))).unwrap();
         assert_eq!(
-            all(&after),
-            believed,
+            read_all(&after),
+            recovered,
             "sync {nth} failed: entries recovered at the next startup were lost"
         );
     }
@@ -426,8 +449,8 @@ fn a_failed_write_stops_the_log_without_losing_acknowledged_entries() {
         run.append();
         run.vote();
         run.flush();
-        let before = run.held.len() - 1;
-        run.world.set_fault(Some(Fault::Write(nth)));
+        let before = run.states.len() - 1;
+        run.memory_fs.set_fault(Some(Fault::Write(nth)));
         let outcomes = Arc::new(parking_lot::Mutex::new(BTreeMap::new()));
         for number in 0..30_u8 {
             let notified = Arc::clone(&outcomes);
@@ -435,8 +458,8 @@ fn a_failed_write_stops_the_log_without_losing_acknowledged_entries() {
                 notified.lock().insert(number, outcome.err().map(|error| error.to_string()));
             });
             let id = LogId {
-                leader: run.now().vote.unwrap().leader,
-                index: run.log().ends().1.unwrap().index + 1,
+                leader: run.current().vote.unwrap().leader,
+                index: run.log().bounds().1.unwrap().index + 1,
             };
             let payload = Bytes::from(vec![number; 300]);
             run.log().append(vec![LogEntry { id, kind: EntryKind::Normal, payload }], callback).unwrap();
@@ -451,10 +474,10 @@ fn a_failed_write_stops_the_log_without_losing_acknowledged_entries() {
             outcomes.values().skip(acknowledged).all(Option::is_some),
             "acknowledged after a failed write"
         );
-        let (logs, ..) = open(&World::after(run.world.live())).unwrap();
-        let kept = run.held[before][0].entries.len() + acknowledged;
+        let (logs, ..) = open(&MemoryFs::from_image(run.memory_fs.live())).unwrap();
+        let expected = run.states[before][0].entries.len() + acknowledged;
         assert!(
-            logs[0].read(0..u64::MAX, usize::MAX).unwrap().len() >= kept,
+            logs[0].read(0..u64::MAX, usize::MAX).unwrap().len() >= expected,
             "acknowledged entries are missing"
         );
     }

@@ -18,7 +18,7 @@
 //! seed makes a record of another node or segment invalid in this file. A header of zeros marks the clean end
 //! of the log.
 //!
-//! Recovery must distinguish a block that was never written from a block whose bytes have changed. The file
+//! Recovery must distinguish a block that was never written from a block that was corrupted. The file
 //! contains zeros where nothing was written, and a disk writes blocks of 512 bytes atomically. So no block of
 //! a complete record may consist of zeros only. The last byte of a record is padding, which is not zero. A
 //! payload that contains an all-zero block is stored with a mask that leaves no such block.
@@ -30,7 +30,7 @@ use super::checkpoint::Checkpoint;
 use super::types::{LogEntry, LogId, Vote};
 use crate::GroupId;
 
-pub(super) const HEAD_BYTES: usize = 32;
+pub(super) const RECORD_HEADER_BYTES: usize = 32;
 /// The header begins with its own checksum.
 const CRC_BYTES: usize = 4;
 pub(super) const ALIGN_BYTES: usize = 8;
@@ -54,13 +54,13 @@ pub enum RecordKind {
     /// The state of a group at the beginning of a segment.
     State = 7,
     /// The group was deleted, with all its entries.
-    Forget = 8,
+    DropGroup = 8,
 }
 
 impl RecordKind {
     fn from_byte(byte: u8) -> Option<Self> {
         use RecordKind::*;
-        [Entry, Vote, TruncateAfter, PurgeUpTo, Committed, Seal, State, Forget]
+        [Entry, Vote, TruncateAfter, PurgeUpTo, Committed, Seal, State, DropGroup]
             .into_iter()
             .find(|kind| *kind as u8 == byte)
     }
@@ -78,9 +78,9 @@ pub enum LogRecord {
     State {
         state: Checkpoint,
         /// Whether all entries of the group that are still needed are rewritten in this segment.
-        is_repeated: bool,
+        is_rewrite: bool,
     },
-    Forget,
+    DropGroup,
 }
 
 impl LogRecord {
@@ -93,17 +93,17 @@ impl LogRecord {
             LogRecord::Committed(_) => RecordKind::Committed,
             LogRecord::Seal => RecordKind::Seal,
             LogRecord::State { .. } => RecordKind::State,
-            LogRecord::Forget => RecordKind::Forget,
+            LogRecord::DropGroup => RecordKind::DropGroup,
         }
     }
 
     /// Returns an upper bound for the size of a record on disk, unless it is a state.
     pub(super) fn bytes_max(&self) -> u64 {
         let payload = match self {
-            LogRecord::Entry(entry) => entry.payload.len() + HEAD_BYTES,
-            _ => HEAD_BYTES,
+            LogRecord::Entry(entry) => entry.payload.len() + RECORD_HEADER_BYTES,
+            _ => RECORD_HEADER_BYTES,
         };
-        extent_of(payload) as u64
+        record_len(payload) as u64
     }
 
     fn write_payload(&self, out: &mut Vec<u8>) {
@@ -116,8 +116,8 @@ impl LogRecord {
             LogRecord::TruncateAfter(Some(id)) | LogRecord::PurgeUpTo(id) | LogRecord::Committed(id) => {
                 out.put_borsh(id)
             }
-            LogRecord::State { state, is_repeated } => out.put_borsh(&(is_repeated, state)),
-            LogRecord::TruncateAfter(None) | LogRecord::Seal | LogRecord::Forget => {}
+            LogRecord::State { state, is_rewrite } => out.put_borsh(&(is_rewrite, state)),
+            LogRecord::TruncateAfter(None) | LogRecord::Seal | LogRecord::DropGroup => {}
         }
     }
 
@@ -134,10 +134,10 @@ impl LogRecord {
             RecordKind::Committed => LogRecord::Committed(bytes.take_borsh()?),
             RecordKind::Seal => LogRecord::Seal,
             RecordKind::State => {
-                let (is_repeated, state) = bytes.take_borsh()?;
-                LogRecord::State { state, is_repeated }
+                let (is_rewrite, state) = bytes.take_borsh()?;
+                LogRecord::State { state, is_rewrite }
             }
-            RecordKind::Forget => LogRecord::Forget,
+            RecordKind::DropGroup => LogRecord::DropGroup,
         })
     }
 }
@@ -155,42 +155,42 @@ pub(super) struct RecordPosition {
 }
 
 /// Appends one record to `out`, whose length must be a multiple of 8.
-pub(super) fn write_record(record: &LogRecord, group: GroupId, place: RecordPosition, out: &mut Vec<u8>) {
+pub(super) fn write_record(record: &LogRecord, group: GroupId, position: RecordPosition, out: &mut Vec<u8>) {
     let start = out.len();
     assert!(
-        start.is_multiple_of(ALIGN_BYTES) && place.offset.is_multiple_of(ALIGN_BYTES as u64),
+        start.is_multiple_of(ALIGN_BYTES) && position.offset.is_multiple_of(ALIGN_BYTES as u64),
         "a record begins at {start} for {}, which is not a multiple of {ALIGN_BYTES}",
-        place.offset
+        position.offset
     );
     assert!(
-        place.batch_first <= place.sequence,
+        position.batch_first <= position.sequence,
         "record {} belongs to a batch that starts after it, at {}",
-        place.sequence,
-        place.batch_first
+        position.sequence,
+        position.batch_first
     );
-    out.resize(start + HEAD_BYTES, 0);
+    out.resize(start + RECORD_HEADER_BYTES, 0);
     record.write_payload(out);
-    let length = out.len() - start - HEAD_BYTES;
-    let payload = &mut out[start + HEAD_BYTES..];
-    let mask = mask_for(payload, place.offset as usize + HEAD_BYTES);
+    let length = out.len() - start - RECORD_HEADER_BYTES;
+    let payload = &mut out[start + RECORD_HEADER_BYTES..];
+    let mask = mask_for(payload, position.offset as usize + RECORD_HEADER_BYTES);
     unmask(payload, mask);
-    let body_crc = checksum(place.seed, payload);
-    let head = &mut out[start..start + HEAD_BYTES];
-    let mut fields = &mut head[CRC_BYTES..];
+    let body_crc = checksum(position.seed, payload);
+    let header = &mut out[start..start + RECORD_HEADER_BYTES];
+    let mut fields = &mut header[CRC_BYTES..];
     fields.put_u32(body_crc);
     fields.put_u32(length as u32);
     fields.put_slice(&[record.kind() as u8, VERSION, mask, 0]);
     fields.put_u32(group.0);
-    fields.put_u32(u32::try_from(place.sequence - place.batch_first).unwrap_or(u32::MAX));
-    fields.put_u64(place.sequence);
-    let head_crc = checksum(place.seed, &head[CRC_BYTES..]);
-    (&mut head[..]).put_u32(head_crc);
-    out.resize(start + extent_of(length), PADDING);
+    fields.put_u32(u32::try_from(position.sequence - position.batch_first).unwrap_or(u32::MAX));
+    fields.put_u64(position.sequence);
+    let header_crc = checksum(position.seed, &header[CRC_BYTES..]);
+    (&mut header[..]).put_u32(header_crc);
+    out.resize(start + record_len(length), PADDING);
 }
 
 /// Returns the size of a record whose payload has `length` bytes: header, payload and padding.
-pub(super) fn extent_of(length: usize) -> usize {
-    (HEAD_BYTES + length) / ALIGN_BYTES * ALIGN_BYTES + ALIGN_BYTES
+pub(super) fn record_len(length: usize) -> usize {
+    (RECORD_HEADER_BYTES + length) / ALIGN_BYTES * ALIGN_BYTES + ALIGN_BYTES
 }
 
 /// Returns a mask under which no whole block of the payload consists of zeros only, or 0 if no block does
@@ -243,7 +243,7 @@ pub(super) struct RecordHeader {
 impl RecordHeader {
     /// Returns None if the checksum is wrong.
     pub(super) fn read(bytes: &[u8], seed: u32) -> Option<RecordHeader> {
-        let mut fields = bytes.get(..HEAD_BYTES)?;
+        let mut fields = bytes.get(..RECORD_HEADER_BYTES)?;
         let crc = fields.take_u32().ok()?;
         if crc == checksum(seed, fields) { Self::take(&mut fields).ok() } else { None }
     }
@@ -251,14 +251,15 @@ impl RecordHeader {
     fn take(fields: &mut &[u8]) -> Result<RecordHeader, FormatError> {
         let (body_crc, length) = (fields.take_u32()?, fields.take_u32()? as usize);
         let [kind, version, mask, _] = fields.take_array()?;
-        let (group, back, sequence) = (GroupId(fields.take_u32()?), fields.take_u32()?, fields.take_u64()?);
-        let batch_first = sequence.saturating_sub(back.into());
+        let (group, batch_index, sequence) =
+            (GroupId(fields.take_u32()?), fields.take_u32()?, fields.take_u64()?);
+        let batch_first = sequence.saturating_sub(batch_index.into());
         Ok(RecordHeader { body_crc, length, kind, version, mask, group, batch_first, sequence })
     }
 
     /// Returns the size of the whole record.
     pub(super) fn extent(&self) -> usize {
-        extent_of(self.length)
+        record_len(self.length)
     }
 
     pub(super) fn has_known_version(&self) -> bool {
@@ -267,8 +268,8 @@ impl RecordHeader {
 
     /// Returns the record if its payload, padding, kind and version are valid.
     pub(super) fn read_body(&self, bytes: &[u8], seed: u32) -> Option<LogRecord> {
-        let payload = bytes.get(HEAD_BYTES..HEAD_BYTES + self.length)?;
-        let padding = bytes.get(HEAD_BYTES + self.length..self.extent())?;
+        let payload = bytes.get(RECORD_HEADER_BYTES..RECORD_HEADER_BYTES + self.length)?;
+        let padding = bytes.get(RECORD_HEADER_BYTES + self.length..self.extent())?;
         if checksum(seed, payload) != self.body_crc || padding.iter().any(|byte| *byte != PADDING) {
             return None;
         }

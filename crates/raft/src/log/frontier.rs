@@ -6,7 +6,7 @@ use std::ops::Range;
 use crate::threads::{Condvar, Mutex};
 
 /// The writer's position in a segment, and which part the helper thread is filling with zeros. The two must
-/// never write the same bytes: the zeros could overwrite records that are acknowledged.
+/// never write the same bytes: the zeros could overwrite acknowledged records.
 pub(super) struct Frontier {
     state: Mutex<FrontierState>,
     released: Condvar,
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn the_writer_waits_for_a_chunk_that_is_being_zeroed_where_it_wants_to_write() {
+    fn the_writer_waits_for_overlapping_zero_fills() {
         let frontier = Arc::new(Frontier::at(512));
         assert_eq!(frontier.claim(1024, 4096, 1024), Some(1024..2048));
         frontier.advance(1024);

@@ -1,14 +1,14 @@
 //! The log's helper thread. It creates the spare file, writes zeros after the write position, and removes old
 //! segments, so that the writer does not wait for these.
 //!
-//! Each file has one owner at a time (`docs/architecture/storage.md`). The writer hands a file over with a
-//! [`HelperJob`], and does not touch it until the response has come, if ever. Only the current segment is
-//! shared, and its [`Frontier`] gives each byte one owner.
+//! Each file has one owner at a time (`docs/architecture/storage.md`). The writer transfers a file with a
+//! [`HelperJob`], and does not touch it until the response arrives. Only the current segment is shared, and
+//! its [`Frontier`] gives each byte one owner.
 
 use std::io;
 use std::sync::Arc;
 
-use super::backend::{Gauges, WriteError};
+use super::backend::{LogMetrics, WriteError};
 use super::errors::classify;
 use super::frontier::Frontier;
 use super::segment;
@@ -24,36 +24,36 @@ pub(super) type SpareResult = Result<Arc<dyn DiskFile>, WriteError>;
 /// Work for the helper.
 pub(super) enum HelperJob {
     /// Fill a part of a segment, after the write position, with zeros.
-    Zeros { file: Arc<dyn DiskFile>, from: u64, until: u64, frontier: Arc<Frontier> },
+    ZeroFill { file: Arc<dyn DiskFile>, from: u64, until: u64, frontier: Arc<Frontier> },
     /// Create a spare file of this size, and send it back.
-    Spare { bytes: u64, answer: Sender<SpareResult> },
-    /// Remove these segments, which are no longer needed. If one is still there after a restart, it is removed later.
+    Spare { bytes: u64, reply: Sender<SpareResult> },
+    /// Remove these obsolete segments. Any that survive a restart are removed later.
     Remove(Vec<String>),
 }
 
 /// Runs jobs in submission order: on its thread, or inline if it has none, as in a simulation.
 pub(super) struct Helper {
     disk: Arc<dyn Disk>,
-    gauges: Arc<Gauges>,
+    metrics: Arc<LogMetrics>,
     thread: Option<(Sender<HelperJob>, JoinHandle<()>)>,
 }
 
 impl Helper {
-    pub(super) fn new(disk: Arc<dyn Disk>, gauges: Arc<Gauges>) -> Helper {
-        Helper { disk, gauges, thread: None }
+    pub(super) fn new(disk: Arc<dyn Disk>, metrics: Arc<LogMetrics>) -> Helper {
+        Helper { disk, metrics, thread: None }
     }
 
     /// Starts the thread, if the system allows it.
     pub(super) fn start(&mut self) {
         let (sender, jobs) = channel();
-        let helper = Helper::new(Arc::clone(&self.disk), Arc::clone(&self.gauges));
-        // A panic of the thread is not contained: the writer would wait forever for a part of the file that
+        let helper = Helper::new(Arc::clone(&self.disk), Arc::clone(&self.metrics));
+        // A panic in the thread is not contained: the writer would wait forever for a part of the file that
         // the helper has claimed.
         let thread = spawn_thread("samyama-log-ahead", move || helper.run_all(&jobs));
         self.thread = thread.ok().map(|thread| (sender, thread));
     }
 
-    /// Waits until all jobs are done, and ends the thread.
+    /// Waits for all jobs and stops the thread.
     pub(super) fn stop(&mut self) {
         if let Some((sender, thread)) = self.thread.take() {
             drop(sender);
@@ -83,7 +83,7 @@ impl Helper {
     fn run(&self, job: HelperJob) {
         match job {
             // Errors are ignored: without zeros a sync is slower, and nothing else changes.
-            HelperJob::Zeros { file, from, until, frontier } => {
+            HelperJob::ZeroFill { file, from, until, frontier } => {
                 drop(fill_with_zeros(&*file, from, until, &frontier))
             }
             HelperJob::Remove(names) => {
@@ -92,15 +92,15 @@ impl Helper {
                     tracing::warn!("could not remove obsolete files {names:?}: {error}");
                 }
             }
-            HelperJob::Spare { bytes, answer } => {
-                let made = segment::make_spare(&*self.disk, bytes);
-                let made = made.map_err(|error| classify(&*self.disk, "", &error));
-                match &made {
-                    Ok(_) => self.gauges.set_shortage(None),
-                    Err(WriteError::NoSpace(why)) => self.gauges.set_shortage(Some(why.clone())),
+            HelperJob::Spare { bytes, reply } => {
+                let result = segment::create_spare(&*self.disk, bytes);
+                let result = result.map_err(|error| classify(&*self.disk, "", &error));
+                match &result {
+                    Ok(_) => self.metrics.set_disk_full(None),
+                    Err(WriteError::NoSpace(reason)) => self.metrics.set_disk_full(Some(reason.clone())),
                     Err(WriteError::Failed(_)) => {}
                 }
-                drop(answer.send(made));
+                drop(reply.send(result));
             }
         }
     }

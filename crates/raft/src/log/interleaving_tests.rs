@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 
 use super::*;
-use crate::disk::world::{Image, World, synced_only};
+use crate::disk::memory_fs::{Image, MemoryFs, synced_only};
 use crate::threads::scheduler::{draw, explore};
 use crate::threads::{channel, sleep, spawn_thread};
 use crate::{GroupId, Leadership};
@@ -28,7 +28,7 @@ fn wait_for(done: impl Future<Output = ()>) {
 }
 
 /// Makes random requests for one group, closes its log, and returns the entries that it must hold.
-fn use_group(node: &NodeLog, group: GroupId, segment_bytes: u64) -> Vec<LogEntry> {
+fn run_client(node: &NodeLog, group: GroupId, segment_bytes: u64) -> Vec<LogEntry> {
     let (mut log, mut entries) = (node.group(group).unwrap(), Vec::<LogEntry>::new());
     let mut unawaited = Vec::new();
     for number in 1..=draw(14) {
@@ -48,13 +48,13 @@ fn use_group(node: &NodeLog, group: GroupId, segment_bytes: u64) -> Vec<LogEntry
                 wait_for(log.close());
                 if draw(2) == 0 {
                     // The group is reopened without waiting until the removal is durable.
-                    drop(node.forget(group).unwrap());
+                    drop(node.drop_group(group).unwrap());
                     entries.clear();
                 }
                 log = node.group(group).unwrap();
             }
             _ => {
-                let index = log.ends().1.map_or(0, |last| last.index + 1);
+                let index = log.bounds().1.map_or(0, |last| last.index + 1);
                 let id = LogId { leader: Leadership { term: 0, node: number }, index };
                 let len = draw(segment_bytes * 2) >> draw(4);
                 let payload = Bytes::from(vec![number as u8; len as usize]);
@@ -75,29 +75,29 @@ fn use_group(node: &NodeLog, group: GroupId, segment_bytes: u64) -> Vec<LogEntry
     entries
 }
 
-fn use_log() {
-    let world = World::default();
+fn run_workload() {
+    let memory_fs = MemoryFs::default();
     // Only in large segments does the helper write zeros.
     let segment_bytes = if draw(10) == 0 { 160 << 10 } else { 2_048 << draw(3) };
     let options = LogOptions { segment_bytes, sync: true, memory_bytes_max: 500 };
-    let (node, writer, _) = NodeLog::open(world.disk("log"), OWNER, options).unwrap();
+    let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), OWNER, options).unwrap();
     let writer = writer.spawn();
     let clients = GROUPS.map(|group| {
         let node = node.clone();
-        spawn_thread("client", move || use_group(&node, group, segment_bytes)).unwrap()
+        spawn_thread("client", move || run_client(&node, group, segment_bytes)).unwrap()
     });
     if draw(3) == 0 {
-        world.set_capacity(Some(world.used() + draw(3 * segment_bytes)));
+        memory_fs.set_capacity(Some(memory_fs.used() + draw(3 * segment_bytes)));
         (0..draw(30)).for_each(|_| sleep(Duration::ZERO));
-        world.set_capacity(None);
+        memory_fs.set_capacity(None);
     }
     let expected = clients.map(|client| client.join().unwrap());
     wait_for(node.close());
-    let calls = world.call_count();
+    let calls = memory_fs.call_count();
     writer.join().unwrap();
-    assert_eq!(world.call_count(), calls, "a closed log has changed its files");
-    for image in [world.live(), synced_only(&Image::default(), &world.calls())] {
-        let (node, ..) = NodeLog::open(World::after(image).disk("log"), OWNER, options).unwrap();
+    assert_eq!(memory_fs.call_count(), calls, "a closed log has changed its files");
+    for image in [memory_fs.live(), synced_only(&Image::default(), &memory_fs.calls())] {
+        let (node, ..) = NodeLog::open(MemoryFs::from_image(image).disk("log"), OWNER, options).unwrap();
         for (group, expected) in GROUPS.iter().zip(&expected) {
             let found = node.group(*group).unwrap().read(0..u64::MAX, usize::MAX).unwrap();
             assert!(found == *expected, "group {group} has other entries after a restart");
@@ -106,6 +106,6 @@ fn use_log() {
 }
 
 #[test]
-fn the_log_keeps_what_it_acknowledged_in_any_interleaving_of_its_threads() {
-    explore(300, use_log);
+fn acknowledged_entries_survive_any_interleaving() {
+    explore(300, run_workload);
 }

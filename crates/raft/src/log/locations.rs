@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::backend::EntryReader;
-use super::format::{ALIGN_BYTES, HEAD_BYTES, LogRecord, RecordHeader};
+use super::format::{ALIGN_BYTES, LogRecord, RECORD_HEADER_BYTES, RecordHeader};
 use super::types::LogEntry;
 use crate::disk::DiskFile;
 use crate::threads::{Mutex, MutexGuard};
@@ -52,8 +52,8 @@ struct GroupLocations {
 }
 
 impl GroupLocations {
-    fn remove(&mut self, places: Range<usize>) {
-        self.bytes -= self.entries.drain(places).map(|location| u64::from(location.bytes)).sum::<u64>();
+    fn remove(&mut self, positions: Range<usize>) {
+        self.bytes -= self.entries.drain(positions).map(|location| u64::from(location.bytes)).sum::<u64>();
     }
 }
 
@@ -62,7 +62,7 @@ pub(super) struct Extent {
     pub(super) range: Range<LogIndex>,
     /// Their size on disk.
     pub(super) bytes: u64,
-    /// The number of segments that have begun since the oldest of them was written.
+    /// The number of segments started since the oldest entry was written.
     pub(super) oldest_age: u32,
     /// The same for the newest.
     pub(super) newest_age: u32,
@@ -92,10 +92,10 @@ impl LocationTable {
     }
 
     /// Returns the newest segment and an older one chosen round-robin, each with its first sequence number.
-    pub(super) fn sample(&self, turn: usize) -> [Option<(u64, Arc<dyn DiskFile>)>; 2] {
+    pub(super) fn sample(&self, round: usize) -> [Option<(u64, Arc<dyn DiskFile>)>; 2] {
         let mut segments = self.segments.values();
         let newest = segments.next_back();
-        let older = segments.nth(turn % segments.len().max(1));
+        let older = segments.nth(round % segments.len().max(1));
         [newest, older]
             .map(|segment| segment.map(|segment| (segment.first_sequence, Arc::clone(&segment.file))))
     }
@@ -111,8 +111,8 @@ impl LocationTable {
         if locations.entries.is_empty() {
             locations.first = index;
         }
-        let due = locations.first + locations.entries.len() as u64;
-        assert!(due == index, "recorded the location of entry {index}, expected entry {due}");
+        let expected = locations.first + locations.entries.len() as u64;
+        assert!(expected == index, "recorded the location of entry {index}, expected entry {expected}");
         let unit = u32::try_from(offset / ALIGN_BYTES as u64);
         let Ok(unit) = unit else { panic!("a log segment exceeds 32 GiB") };
         locations.entries.push_back(Location { segment: self.next_segment - 1, unit, bytes: bytes as u32 });
@@ -130,14 +130,14 @@ impl LocationTable {
     /// Removes the entries of a group up to and including this index.
     pub(super) fn purge(&mut self, group: GroupId, up_to: LogIndex) {
         if let Some(locations) = self.groups.get_mut(&group) {
-            let gone = (up_to + 1).saturating_sub(locations.first).min(locations.entries.len() as u64);
-            locations.remove(0..gone as usize);
-            locations.first += gone;
+            let removed = (up_to + 1).saturating_sub(locations.first).min(locations.entries.len() as u64);
+            locations.remove(0..removed as usize);
+            locations.first += removed;
         }
     }
 
     /// Removes all entries of a group.
-    pub(super) fn forget(&mut self, group: GroupId) {
+    pub(super) fn drop_group(&mut self, group: GroupId) {
         self.groups.remove(&group);
     }
 
@@ -166,17 +166,17 @@ impl LocationTable {
 
 impl EntryReader for Locations {
     fn read(&self, group: GroupId, range: Range<LogIndex>) -> io::Result<Vec<LogEntry>> {
-        let places = self.0.lock().find(group, range.clone());
+        let positions = self.0.lock().find(group, range.clone());
         let mut window = Window::default();
-        let mut entries = Vec::with_capacity(places.len());
-        for (index, (location, segment)) in range.zip(places) {
+        let mut entries = Vec::with_capacity(positions.len());
+        for (index, (location, segment)) in range.zip(positions) {
             let entry = window.entry(location, &segment).map_err(|error| {
-                let what = format!("entry {index} of Raft group {group} cannot be read back: {error}");
-                io::Error::new(error.kind(), what)
+                let message = format!("entry {index} of Raft group {group} cannot be read back: {error}");
+                io::Error::new(error.kind(), message)
             })?;
             if entry.id.index != index {
-                let what = format!("found entry {} where entry {index} was written", entry.id.index);
-                return Err(io::Error::new(io::ErrorKind::InvalidData, what));
+                let message = format!("found entry {} where entry {index} was written", entry.id.index);
+                return Err(io::Error::new(io::ErrorKind::InvalidData, message));
             }
             entries.push(entry);
         }
@@ -184,7 +184,7 @@ impl EntryReader for Locations {
     }
 }
 
-/// A part of a segment that was read. The entries of a group are usually close to each other.
+/// A buffered range of a segment. A group's entries are usually close together.
 #[derive(Default)]
 struct Window {
     segment: u32,
@@ -194,18 +194,18 @@ struct Window {
 
 impl Window {
     fn entry(&mut self, location: Location, segment: &OpenSegment) -> io::Result<LogEntry> {
-        let changed = || io::Error::new(io::ErrorKind::InvalidData, "its bytes on disk have changed");
-        let head = RecordHeader::read(self.part(location, segment, HEAD_BYTES)?, segment.seed)
-            .ok_or_else(changed)?;
-        let record = head.read_body(self.part(location, segment, head.extent())?, segment.seed);
+        let corrupt = || io::Error::new(io::ErrorKind::InvalidData, "its bytes on disk have changed");
+        let header = RecordHeader::read(self.slice(location, segment, RECORD_HEADER_BYTES)?, segment.seed)
+            .ok_or_else(corrupt)?;
+        let record = header.read_body(self.slice(location, segment, header.extent())?, segment.seed);
         match record {
             Some(LogRecord::Entry(entry)) => Ok(entry),
-            _ => Err(changed()),
+            _ => Err(corrupt()),
         }
     }
 
     /// Returns `len` bytes starting at a location. Reads them if they are not in the window.
-    fn part(&mut self, location: Location, segment: &OpenSegment, len: usize) -> io::Result<&[u8]> {
+    fn slice(&mut self, location: Location, segment: &OpenSegment, len: usize) -> io::Result<&[u8]> {
         let offset = location.offset();
         let end = self.offset + self.bytes.len() as u64;
         if location.segment != self.segment || offset < self.offset || offset + len as u64 > end {

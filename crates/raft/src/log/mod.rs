@@ -4,9 +4,9 @@
 //!
 //! [`NodeLog`] is the log of the node, and [`Log`] the part of one group. A `Log` keeps the newest entries in
 //! memory, and reads older ones from disk. Writes go through a [`WriterLoop`] to a [`RaftLogBackend`], as a
-//! group commit: one call writes all that has queued, one sync makes it durable, and only then are the callbacks
-//! called, in order. A failed write or sync is final: every later callback gets the error, and the node must
-//! stop. A full disk is not final, see [`Log::shortage`].
+//! group commit: one call writes all queued records, one sync makes it durable, and only then are the
+//! callbacks called, in order. A failed write or sync is fatal: every later callback gets the error, and the
+//! node must stop. A full disk is recoverable; see [`Log::disk_full_reason`].
 //!
 //! The default backend is a set of segment files (`segments`). `recovery` reads them back. It distinguishes a
 //! torn tail, which is a write interrupted by a crash, from corruption. The format is described in
@@ -23,14 +23,14 @@ mod contents;
 mod corruption_tests;
 #[cfg(test)]
 mod crash_tests;
+mod entry_index;
 mod errors;
 mod format;
 mod frontier;
+mod group;
 mod helper;
-mod index;
 #[cfg(test)]
 mod interleaving_tests;
-mod ledger;
 mod locations;
 mod node;
 mod queue;
@@ -44,7 +44,7 @@ mod rocks_corruption_tests;
 #[cfg(feature = "rocksdb")]
 mod rocks_space;
 #[cfg(feature = "rocksdb")]
-mod rocks_witness;
+mod rocks_sync_marker;
 mod segment;
 mod segments;
 #[cfg(test)]
@@ -54,11 +54,11 @@ mod space_tests;
 mod tail;
 mod types;
 
-pub use backend::{EntryReader, Gauges, RaftLogBackend, Recovered, RecoveredGroup, Repair, WriteError};
+pub use backend::{EntryReader, LogMetrics, RaftLogBackend, Recovered, RecoveredGroup, Repair, WriteError};
 pub use checkpoint::Checkpoint;
+pub use entry_index::EntryIndex;
 pub use format::{LogRecord, RecordKind};
-pub use index::{DiskRead, EntryRead, Log, LogStatus};
-pub use ledger::Ledger;
+pub use group::{DiskRead, EntryRead, Log, LogStatus};
 pub use node::NodeLog;
 pub use queue::{FlushCallback, LogError, WriteProgress, WriterLoop};
 pub use recovery::CorruptionError;
@@ -68,7 +68,7 @@ pub use types::{EntryKind, LogEntry, LogId, Vote};
 /// Opens a log in segment files, and returns what it contains and its backend.
 ///
 /// # Errors
-/// [`CorruptionError`] if something that was acknowledged is missing or corrupt.
+/// [`CorruptionError`] if acknowledged data is missing or corrupt.
 pub(crate) fn open_segments(
     disk: std::sync::Arc<dyn crate::disk::Disk>,
     owner: [u8; 24],

@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use futures_util::FutureExt;
 use tokio::sync::{Notify, oneshot};
 
-use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, Repair};
+use super::backend::{EntryReader, LogMetrics, RaftLogBackend, Recovered, Repair};
 use super::format::LogRecord;
-use super::index::{GroupState, Log};
+use super::group::{GroupState, Log};
 use super::queue::{CommitMarks, FlushCallback, Queued, WriterLoop};
 use super::recovery::{self, CorruptionError};
 use super::segments::LogOptions;
@@ -33,7 +33,7 @@ pub(super) struct NodeShared {
     pub(super) marks: CommitMarks,
     /// The number of messages that were sent to the queue. It is incremented before a message is sent.
     pub(super) sent: AtomicU64,
-    pub(super) gauges: Arc<Gauges>,
+    pub(super) metrics: Arc<LogMetrics>,
     /// None for a log that is kept in memory only.
     pub(super) reader: Option<Arc<dyn EntryReader>>,
     /// The state of each closed group. None marks an open group.
@@ -103,7 +103,7 @@ impl NodeLog {
     /// if there was one.
     ///
     /// # Errors
-    /// [`CorruptionError`] if something that was acknowledged is missing or corrupt.
+    /// [`CorruptionError`] if acknowledged data is missing or corrupt.
     pub fn open(
         disk: Arc<dyn Disk>,
         owner: [u8; 24],
@@ -111,29 +111,29 @@ impl NodeLog {
     ) -> Result<(NodeLog, WriterLoop, Option<Repair>), CorruptionError> {
         let (mut recovered, segments) = recovery::open(disk, owner, options)?;
         let repair = recovered.repair.take();
-        let (log, writer) = NodeLog::over(recovered, Box::new(segments), options.memory_bytes_max);
+        let (log, writer) = NodeLog::with_backend(recovered, Box::new(segments), options.memory_bytes_max);
         Ok((log, writer, repair))
     }
 
     /// Creates a log in any backend, from its recovered state. [`LogOptions::memory_bytes_max`] explains the
     /// last parameter.
-    pub fn over(
+    pub fn with_backend(
         recovered: Recovered,
         backend: Box<dyn RaftLogBackend>,
         memory_bytes_max: usize,
     ) -> (NodeLog, WriterLoop) {
-        let groups = recovered.groups.into_iter().map(|(group, found)| (group, Some(GroupState::of(found))));
+        let groups = recovered.groups.into_iter().map(|(group, found)| (group, Some(GroupState::new(found))));
         let groups: BTreeMap<_, _> = groups.collect();
         let tail_bytes = groups.values().flatten().map(GroupState::tail_bytes).sum();
         let (sender, queue) = channel();
         let (wakeup, is_closing) = (Arc::new(Notify::new()), Arc::<AtomicBool>::default());
         let marks = CommitMarks::default();
-        let way = Queue { sender, wakeup: Arc::clone(&wakeup), is_closing: Arc::clone(&is_closing) };
+        let handle = Queue { sender, wakeup: Arc::clone(&wakeup), is_closing: Arc::clone(&is_closing) };
         let shared = NodeShared {
-            queue: Some(way),
+            queue: Some(handle),
             marks: Arc::clone(&marks),
             sent: AtomicU64::new(0),
-            gauges: backend.gauges(),
+            metrics: backend.metrics(),
             reader: Some(backend.reader()),
             groups: Mutex::new(groups),
             memory_bytes_max,
@@ -164,7 +164,10 @@ impl NodeLog {
     ///
     /// # Errors
     /// When the log of the group is open, or the writer has stopped.
-    pub fn forget(&self, group: GroupId) -> io::Result<impl Future<Output = ()> + Send + 'static + use<>> {
+    pub fn drop_group(
+        &self,
+        group: GroupId,
+    ) -> io::Result<impl Future<Output = ()> + Send + 'static + use<>> {
         let mut groups = self.shared.groups.lock();
         let (callback, done) = flush_future();
         match groups.remove(&group) {
@@ -174,9 +177,9 @@ impl NodeLog {
             }
             Some(Some(state)) => {
                 self.shared.tail_bytes.fetch_sub(state.tail_bytes(), Ordering::Relaxed);
-                // A commit mark that was written after this record would bring the group back.
+                // A commit mark written after this record would resurrect the group.
                 self.shared.marks.lock().remove(&group);
-                let records = vec![LogRecord::Forget];
+                let records = vec![LogRecord::DropGroup];
                 self.shared.send(Queued { group, records, callback: Some(callback), is_last: false })?;
             }
             None => callback.notify(Ok(())),
@@ -185,8 +188,8 @@ impl NodeLog {
     }
 
     /// Returns the reason to reject new writes (a full disk), if any.
-    pub fn shortage(&self) -> Option<Arc<str>> {
-        self.shared.gauges.shortage()
+    pub fn disk_full_reason(&self) -> Option<Arc<str>> {
+        self.shared.metrics.disk_full_reason()
     }
 
     /// Writes everything that was accepted before this call, and nothing after it. When the future resolves,

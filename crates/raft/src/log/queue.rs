@@ -27,10 +27,9 @@ use crate::threads::{self, Mutex, Receiver};
 const BATCH_BYTES_MAX: usize = 8 << 20;
 /// A commit mark is written at most this long after the last batch.
 const COMMIT_MARK_DELAY: Duration = Duration::from_millis(100);
-/// How soon a batch is retried after the disk was full, and how often the writer checks whether the shortage
-/// has ended.
+/// How often to retry a batch, or recheck free space, while the disk is full.
 const SPACE_RETRY: Duration = Duration::from_millis(250);
-/// How often an idle writer checks whether a shortage has begun.
+/// How often an idle writer checks whether the disk is full.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A permanent log failure, with its cause.
@@ -96,7 +95,7 @@ pub(super) struct Queued {
 pub(super) struct CommitMark {
     pub(super) id: LogId,
     /// The number of messages of all groups that were sent before it.
-    pub(super) behind: u64,
+    pub(super) sent_before: u64,
 }
 
 /// The commit marks that are not on disk.
@@ -128,14 +127,14 @@ pub struct WriterLoop {
     wakeup: Arc<Notify>,
     marks: CommitMarks,
     /// The number of messages that were taken from the queue.
-    taken: u64,
+    received: u64,
     /// A batch for which there was no space. It is written before anything else.
-    held: Option<QueuedBatch>,
+    deferred: Option<QueuedBatch>,
     /// Whether the last message was taken.
-    is_over: bool,
+    is_closed: bool,
     /// Set when the log is being closed. A batch without space then fails instead of waiting.
     is_closing: Arc<AtomicBool>,
-    /// The error that ended the log. Every later callback gets it.
+    /// The fatal error, which every later callback receives.
     failed: Option<LogError>,
     /// See [`WriterLoop::delegate_callbacks`].
     flushed: Option<UnboundedSender<Flushed>>,
@@ -149,8 +148,19 @@ impl WriterLoop {
         marks: CommitMarks,
         is_closing: Arc<AtomicBool>,
     ) -> Self {
-        let (taken, held, is_over, failed) = (0, None, false, None);
-        WriterLoop { backend, queue, wakeup, marks, taken, held, is_over, is_closing, failed, flushed: None }
+        let (received, deferred, is_closed, failed) = (0, None, false, None);
+        WriterLoop {
+            backend,
+            queue,
+            wakeup,
+            marks,
+            received,
+            deferred,
+            is_closed,
+            is_closing,
+            failed,
+            flushed: None,
+        }
     }
 
     /// Delegates callbacks to the receiver. Each callback wakes a task, which costs a system call from the
@@ -169,10 +179,10 @@ impl WriterLoop {
     /// Runs until the log is closed or dropped. This blocks and needs its own thread.
     pub(crate) fn run(mut self) {
         let mut timeout = COMMIT_MARK_DELAY;
-        while !self.is_over || self.held.is_some() {
-            if let Some(held) = self.held.take() {
+        while !self.is_closed || self.deferred.is_some() {
+            if let Some(deferred) = self.deferred.take() {
                 threads::sleep(SPACE_RETRY);
-                self.write(held);
+                self.write(deferred);
                 continue;
             }
             match self.queue.recv_timeout(timeout) {
@@ -218,7 +228,7 @@ impl WriterLoop {
                 }
                 match self.step() {
                     WriteProgress::Wrote => timeout = COMMIT_MARK_DELAY,
-                    WriteProgress::Idle if self.held.is_some() => {
+                    WriteProgress::Idle if self.deferred.is_some() => {
                         timeout = SPACE_RETRY;
                         break;
                     }
@@ -231,17 +241,17 @@ impl WriterLoop {
 
     /// Writes the queued messages as one batch, without waiting.
     pub fn step(&mut self) -> WriteProgress {
-        if let Some(held) = self.held.take() {
-            self.write(held);
-            return if self.held.is_none() { WriteProgress::Wrote } else { WriteProgress::Idle };
+        if let Some(deferred) = self.deferred.take() {
+            self.write(deferred);
+            return if self.deferred.is_none() { WriteProgress::Wrote } else { WriteProgress::Idle };
         }
-        if self.is_over {
+        if self.is_closed {
             return WriteProgress::Ended;
         }
         match self.queue.try_recv() {
             Ok(first) => {
                 self.write_batch(Some(first));
-                if self.held.is_none() { WriteProgress::Wrote } else { WriteProgress::Idle }
+                if self.deferred.is_none() { WriteProgress::Wrote } else { WriteProgress::Idle }
             }
             Err(TryRecvError::Empty) => WriteProgress::Idle,
             Err(TryRecvError::Disconnected) => {
@@ -251,27 +261,27 @@ impl WriterLoop {
         }
     }
 
-    /// Writes the newest commit marks and checks whether a shortage of disk space has ended. The writer
-    /// calls this when nothing has queued for [`COMMIT_MARK_DELAY`].
+    /// Writes the newest commit marks and checks whether disk space is available again. The writer calls this
+    /// when nothing has queued for [`COMMIT_MARK_DELAY`].
     pub(super) fn write_mark(&mut self) {
         self.check_space();
-        if self.held.is_none() && !self.is_over {
+        if self.deferred.is_none() && !self.is_closed {
             self.write_batch(None);
         }
     }
 
     /// Returns how long an idle writer sleeps between polls.
     fn idle_timeout(&self) -> Duration {
-        if self.backend.gauges().shortage().is_some() { SPACE_RETRY } else { POLL_INTERVAL }
+        if self.backend.metrics().disk_full_reason().is_some() { SPACE_RETRY } else { POLL_INTERVAL }
     }
 
-    /// Checks whether a shortage of disk space has ended.
+    /// Checks whether disk space is available again.
     fn check_space(&mut self) {
         if self.failed.is_none()
-            && self.backend.gauges().shortage().is_some()
-            && let Err(WriteError::Failed(why)) = self.backend.idle()
+            && self.backend.metrics().disk_full_reason().is_some()
+            && let Err(WriteError::Failed(reason)) = self.backend.idle()
         {
-            self.fail(&why);
+            self.fail(&reason);
         }
     }
 
@@ -280,7 +290,7 @@ impl WriterLoop {
         let (mut batch, mut bytes) = (QueuedBatch::default(), 0);
         let mut next = first;
         while let Some(queued) = next {
-            self.taken += 1;
+            self.received += 1;
             for record in &queued.records {
                 if let LogRecord::Entry(entry) = record {
                     bytes += entry.payload.len();
@@ -288,11 +298,11 @@ impl WriterLoop {
             }
             batch.records.extend(queued.records.into_iter().map(|record| (queued.group, record)));
             batch.callbacks.extend(queued.callback);
-            self.is_over |= queued.is_last;
-            next = if bytes < BATCH_BYTES_MAX && !self.is_over { self.queue.try_recv().ok() } else { None };
+            self.is_closed |= queued.is_last;
+            next = if bytes < BATCH_BYTES_MAX && !self.is_closed { self.queue.try_recv().ok() } else { None };
         }
         self.marks.lock().retain(|group, mark| {
-            let is_early = self.taken < mark.behind;
+            let is_early = self.received < mark.sent_before;
             if !is_early {
                 batch.records.push((*group, LogRecord::Committed(mark.id)));
             }
@@ -304,20 +314,22 @@ impl WriterLoop {
     }
 
     fn write(&mut self, batch: QueuedBatch) {
-        failpoints::pass(Failpoint::Log);
+        failpoints::hit(Failpoint::Log);
         if self.failed.is_none() {
-            match self.backend.gauges().while_writing(|| self.backend.write(&batch.records)) {
+            match self.backend.metrics().time_write(|| self.backend.write(&batch.records)) {
                 Ok(()) => {}
-                Err(WriteError::NoSpace(why)) if self.is_closing.load(Ordering::Acquire) => self.fail(&why),
+                Err(WriteError::NoSpace(reason)) if self.is_closing.load(Ordering::Acquire) => {
+                    self.fail(&reason)
+                }
                 Err(WriteError::NoSpace(_)) => {
                     // None of the batch was written, and no later batch may be written before it.
-                    self.held = Some(batch);
+                    self.deferred = Some(batch);
                     return;
                 }
-                Err(WriteError::Failed(why)) => self.fail(&why),
+                Err(WriteError::Failed(reason)) => self.fail(&reason),
             }
         }
-        if self.is_over {
+        if self.is_closed {
             self.backend.end();
         }
         let flushed =
@@ -330,9 +342,9 @@ impl WriterLoop {
         }
     }
 
-    fn fail(&mut self, why: &str) {
-        tracing::error!("{why}");
-        self.failed = Some(LogError(why.into()));
-        self.backend.gauges().record_failure();
+    fn fail(&mut self, reason: &str) {
+        tracing::error!("{reason}");
+        self.failed = Some(LogError(reason.into()));
+        self.backend.metrics().record_failure();
     }
 }

@@ -8,8 +8,7 @@
 //!   node does not start.
 //! - The last batch was written over zeros, and a disk writes whole blocks, in any order. If a record lacks a
 //!   block or its end, it is torn, and the log is truncated there.
-//! - If a record is complete and does not match its checksum, its bytes have changed, and the node does not
-//!   start.
+//! - If a record is complete and does not match its checksum, it is corrupt, and the node does not start.
 //!
 //! The part that is kept must contain every entry that a commit mark names. This is checked for each group, in
 //! `replay`.
@@ -36,18 +35,18 @@ use super::segment::{self, HEADER_BYTES};
 use super::segments::{LogOptions, Segments, WritePosition};
 use super::tail::Scan;
 use crate::GroupId;
-use crate::disk::{Disk, DiskFile, read_whole};
+use crate::disk::{Disk, DiskFile, read_file};
 
 /// Why the log cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum CorruptionError {
     #[error(
-        "{file}, offset {offset}: the log is corrupt: {what}. Acknowledged writes may be missing, so this \
+        "{file}, offset {offset}: the log is corrupt: {message}. Acknowledged writes may be missing, so this \
          node cannot start. If the other nodes are healthy, remove this one from the cluster and add a new \
          node with a new id and an empty directory; keep this directory for analysis. Otherwise `samyama \
          log salvage` recovers the remaining data"
     )]
-    Corrupt { file: String, offset: u64, what: String },
+    Corrupt { file: String, offset: u64, message: String },
     #[error("{file}: {source}")]
     Io { file: String, source: io::Error },
 }
@@ -64,28 +63,28 @@ pub(super) fn open(
     owner: [u8; 24],
     options: LogOptions,
 ) -> Result<(Recovered, Segments), CorruptionError> {
-    let reading = read(&*disk, &owner, options)?;
-    let in_directory = |source| CorruptionError::Io { file: disk.describe(""), source };
-    let (recovered, position) = match reading {
+    let log_scan = read(&*disk, &owner, options)?;
+    let io_error = |source| CorruptionError::Io { file: disk.describe(""), source };
+    let (recovered, position) = match log_scan {
         None => {
-            let (file, contents) = begin_log(&*disk, &owner, options).map_err(in_directory)?;
+            let (file, contents) = create_log(&*disk, &owner, options).map_err(io_error)?;
             let position = WritePosition { file, offset: HEADER_BYTES, sequence: 0, contents };
             (Recovered::default(), position)
         }
-        Some(reading) => reading.finish(&*disk, &owner, options)?,
+        Some(log_scan) => log_scan.finish(&*disk, &owner, options)?,
     };
-    let segments = Segments::new(Arc::clone(&disk), owner, options, position).map_err(in_directory)?;
+    let segments = Segments::new(Arc::clone(&disk), owner, options, position).map_err(io_error)?;
     Ok((recovered, segments))
 }
 
 /// Creates the first segment of a new log.
-fn begin_log(
+fn create_log(
     disk: &dyn Disk,
     owner: &[u8; 24],
     options: LogOptions,
 ) -> io::Result<(Arc<dyn DiskFile>, Contents)> {
     let mut contents = Contents::default();
-    let file = segment::make_spare(disk, options.segment_bytes)?;
+    let file = segment::create_spare(disk, options.segment_bytes)?;
     contents.begin(disk, &file, 0, owner, &[])?;
     Ok((file, contents))
 }
@@ -96,7 +95,7 @@ struct LogScan {
     /// It has at least one segment.
     contents: Contents,
     /// For each group: the first sequence number of the segment with which its known entries begin.
-    begins_in: BTreeMap<GroupId, u64>,
+    first_segments: BTreeMap<GroupId, u64>,
     /// The sequence number of the next record.
     sequence: u64,
     newest: NewestSegment,
@@ -118,94 +117,102 @@ struct NewestSegment {
 /// Reads all segments and checks them. Returns None if the directory is new.
 fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option<LogScan>, CorruptionError> {
     let names = disk.list().map_err(|source| CorruptionError::Io { file: disk.describe(""), source })?;
-    let firsts: Vec<u64> = names.iter().filter_map(|name| segment::sequence_of(name)).collect();
-    let (Some(&oldest), Some(&newest)) = (firsts.first(), firsts.last()) else { return Ok(None) };
-    let mut reading = LogScan {
+    let first_sequences: Vec<u64> = names.iter().filter_map(|name| segment::parse_name(name)).collect();
+    let (Some(&oldest), Some(&newest)) = (first_sequences.first(), first_sequences.last()) else {
+        return Ok(None);
+    };
+    let mut log_scan = LogScan {
         replay: Replay::new(options.memory_bytes_max),
         contents: Contents::default(),
-        begins_in: BTreeMap::new(),
+        first_segments: BTreeMap::new(),
         sequence: oldest,
         newest: NewestSegment::default(),
     };
     // For each segment after a gap: the error to report if data in the gap turns out to be needed.
     let mut gaps = BTreeMap::new();
-    for &first in &firsts {
+    for &first in &first_sequences {
         let name = segment::name(first);
         let file = disk.describe(&name);
         let bytes =
-            read_whole(disk, &name).map_err(|source| CorruptionError::Io { file: file.clone(), source })?;
-        let corrupt = |offset: usize, what: String| CorruptionError::Corrupt {
+            read_file(disk, &name).map_err(|source| CorruptionError::Io { file: file.clone(), source })?;
+        let corrupt = |offset: usize, message: String| CorruptionError::Corrupt {
             file: file.clone(),
             offset: offset as u64,
-            what,
+            message,
         };
-        let header = segment::decode_header(&bytes, first, owner).map_err(|what| corrupt(0, what))?;
-        if !reading.contents.segments.is_empty() && !reading.newest.is_sealed {
-            let what = format!("record {} cannot be read, and later segments exist", reading.sequence);
-            return Err(reading.corrupt_at_end(disk, what));
+        let header = segment::decode_header(&bytes, first, owner).map_err(|message| corrupt(0, message))?;
+        if !log_scan.contents.segments.is_empty() && !log_scan.newest.is_sealed {
+            let message = format!("record {} cannot be read, and later segments exist", log_scan.sequence);
+            return Err(log_scan.corrupt_at_end(disk, message));
         }
-        let is_after_gap = reading.contents.segments.is_empty() || first != reading.sequence;
+        let is_after_gap = log_scan.contents.segments.is_empty() || first != log_scan.sequence;
         if is_after_gap {
-            gaps.insert(first, reading.describe_gap(disk, first));
-        } else if header != reading.contents.first_state() {
+            gaps.insert(first, log_scan.describe_gap(disk, first));
+        } else if header != log_scan.contents.system_state() {
             return Err(corrupt(0, "its header disagrees with the segments before it".into()));
         }
         let open = disk.open(&name).map_err(|source| CorruptionError::Io { file: file.clone(), source })?;
-        reading.contents.begin_segment(first, open, owner);
+        log_scan.contents.begin_segment(first, open, owner);
         if is_after_gap {
-            reading.bridge(GroupId::SYSTEM, &header);
+            log_scan.skip_gap(GroupId::SYSTEM, &header);
         }
         let scan = Scan::new(&bytes, seed(owner, first), first);
-        reading.read_segment(scan, is_after_gap, first == newest, corrupt)?;
+        log_scan.read_segment(scan, is_after_gap, first == newest, corrupt)?;
     }
-    if let Some(group) = reading.replay.incomplete(&reading.contents.groups) {
-        let gap = reading.begins_in.get(&group).and_then(|first| gaps.remove(first));
+    if let Some(group) = log_scan.replay.find_incomplete(&log_scan.contents.groups) {
+        let gap = log_scan.first_segments.get(&group).and_then(|first| gaps.remove(first));
         return Err(gap.unwrap_or_else(|| {
-            reading.corrupt_at_end(disk, format!("Raft group {group} is missing entries"))
+            log_scan.corrupt_at_end(disk, format!("Raft group {group} is missing entries"))
         }));
     }
     let file = disk.describe(&segment::name(newest));
-    let offset = reading.newest.offset as u64;
-    let checked = reading.replay.check(&reading.contents.groups);
-    checked.map_err(|what| CorruptionError::Corrupt { file, offset, what })?;
-    Ok(Some(reading))
+    let offset = log_scan.newest.offset as u64;
+    let checked = log_scan.replay.check(&log_scan.contents.groups);
+    checked.map_err(|message| CorruptionError::Corrupt { file, offset, message })?;
+    Ok(Some(log_scan))
 }
 
 impl LogScan {
     /// Returns an error about the end of what was read.
-    fn corrupt_at_end(&self, disk: &dyn Disk, what: String) -> CorruptionError {
+    fn corrupt_at_end(&self, disk: &dyn Disk, message: String) -> CorruptionError {
         let last = self.contents.segments.last().map_or(0, |segment| segment.first_sequence);
         CorruptionError::Corrupt {
             file: disk.describe(&segment::name(last)),
             offset: self.newest.offset as u64,
-            what,
+            message,
         }
     }
 
     /// Returns the error for a missing segment before the one that begins with record `next`.
     fn describe_gap(&self, disk: &dyn Disk, next: u64) -> CorruptionError {
         if self.contents.segments.is_empty() {
-            let what = format!("the log begins with record {next}, and the segments before it are missing");
-            return CorruptionError::Corrupt { file: disk.describe(&segment::name(next)), offset: 0, what };
+            let message =
+                format!("the log begins with record {next}, and the segments before it are missing");
+            return CorruptionError::Corrupt {
+                file: disk.describe(&segment::name(next)),
+                offset: 0,
+                message,
+            };
         }
-        let due = self.sequence;
-        let what =
-            format!("the segment that begins with record {due} is missing; the next one begins with {next}");
-        self.corrupt_at_end(disk, what)
+        let expected = self.sequence;
+        let message = format!(
+            "the segment that begins with record {expected} is missing; the next one begins with {next}"
+        );
+        self.corrupt_at_end(disk, message)
     }
 
     fn apply(&mut self, group: GroupId, record: LogRecord, offset: usize) {
         if !self.contents.groups.contains_key(&group) {
-            self.begins_in
+            self.first_segments
                 .insert(group, self.contents.segments.last().map_or(0, |segment| segment.first_sequence));
         }
         self.contents.track(group, &record, offset as u64);
         self.replay.apply(group, record);
     }
 
-    /// Gives a group the state that it has after a gap.
-    fn bridge(&mut self, group: GroupId, state: &Checkpoint) {
-        self.replay.bridge(group, state).into_iter().for_each(|record| self.apply(group, record, 0));
+    /// Restores a group's state after a gap.
+    fn skip_gap(&mut self, group: GroupId, state: &Checkpoint) {
+        self.replay.skip_gap(group, state).into_iter().for_each(|record| self.apply(group, record, 0));
     }
 
     fn read_segment(
@@ -219,32 +226,32 @@ impl LogScan {
         // After a gap, a group whose state is not at the beginning of the segment was deleted in the meantime.
         let others = self.contents.groups.keys().filter(|group| is_after_gap && **group != GroupId::SYSTEM);
         let mut unconfirmed: BTreeSet<GroupId> = others.copied().collect();
-        while let Some((head, record)) = scan.next_record() {
-            let at = scan.offset() - head.extent();
+        while let Some((header, record)) = scan.next_record() {
+            let at = scan.offset() - header.extent();
             if is_sealed {
                 return Err(corrupt(at, "found records after the seal".into()));
             }
-            if head.batch_first == head.sequence {
+            if header.batch_first == header.sequence {
                 batch_offset = at;
             }
             is_sealed = record == LogRecord::Seal;
-            match (&record, unconfirmed.remove(&head.group)) {
-                (LogRecord::State { state, .. }, true) => self.bridge(head.group, state),
-                (_, true) => self.apply(head.group, LogRecord::Forget, at),
+            match (&record, unconfirmed.remove(&header.group)) {
+                (LogRecord::State { state, .. }, true) => self.skip_gap(header.group, state),
+                (_, true) => self.apply(header.group, LogRecord::DropGroup, at),
                 (_, false) => {}
             }
-            let state = self.contents.groups.get(&head.group);
+            let state = self.contents.groups.get(&header.group);
             self.replay
-                .check_next(head.group, state, &record, is_after_gap)
-                .map_err(|what| corrupt(at, what))?;
-            self.apply(head.group, record, at);
+                .check_next(header.group, state, &record, is_after_gap)
+                .map_err(|message| corrupt(at, message))?;
+            self.apply(header.group, record, at);
         }
         let offset = scan.offset();
-        unconfirmed.into_iter().for_each(|group| self.apply(group, LogRecord::Forget, offset));
+        unconfirmed.into_iter().for_each(|group| self.apply(group, LogRecord::DropGroup, offset));
         self.sequence = scan.sequence();
         self.newest = NewestSegment { offset, torn: 0, is_sealed, batch_offset, batch: Vec::new() };
         if is_newest {
-            self.newest.torn = scan.classify_tail().map_err(|what| corrupt(offset, what))?;
+            self.newest.torn = scan.classify_tail().map_err(|message| corrupt(offset, message))?;
             self.newest.batch = scan.bytes_from(batch_offset).to_vec();
         }
         Ok(())
@@ -267,9 +274,9 @@ impl LogScan {
             bytes: self.newest.torn as u64,
         });
         let io_error = |source| CorruptionError::Io { file: file_name.clone(), source };
-        let (file, begun) = self.open_tail(disk, &name, owner, options).map_err(io_error)?;
+        let (file, start) = self.open_tail(disk, &name, owner, options).map_err(io_error)?;
         let groups = self.replay.finish(&self.contents.groups);
-        let SegmentStart { offset, sequence } = begun;
+        let SegmentStart { offset, sequence } = start;
         let position = WritePosition { file, offset, sequence, contents: self.contents };
         Ok((Recovered { groups, repair }, position))
     }
@@ -292,9 +299,9 @@ impl LogScan {
             return Ok((file, SegmentStart { offset: newest.offset as u64, sequence: self.sequence }));
         }
         // The crash happened after the segment was sealed and before the next one was started.
-        let file = segment::make_spare(disk, options.segment_bytes)?;
+        let file = segment::create_spare(disk, options.segment_bytes)?;
         let states = self.contents.states();
-        let begun = self.contents.begin(disk, &file, self.sequence, owner, &states)?;
-        Ok((file, begun))
+        let start = self.contents.begin(disk, &file, self.sequence, owner, &states)?;
+        Ok((file, start))
     }
 }

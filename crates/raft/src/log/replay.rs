@@ -20,7 +20,7 @@ struct GroupReplay {
     /// The entries below this index are in missing segments. They must be purged by the end of the log.
     missing_until: LogIndex,
     /// The entries. The vote and the commit mark are only added at the end.
-    found: RecoveredGroup,
+    recovered: RecoveredGroup,
 }
 
 impl Replay {
@@ -30,16 +30,16 @@ impl Replay {
 
     /// Returns the records that advance a group from its replayed state to `state`, across missing segments.
     ///
-    /// If the last entry of `state` was read, all before it are right too, because equal log ids mean equal logs. Otherwise it
-    /// was in a removed segment, and nothing that was read is needed any more.
-    pub(super) fn bridge(&self, group: GroupId, state: &Checkpoint) -> Vec<LogRecord> {
+    /// If the last entry of `state` was read, all earlier ones match too, because equal log ids mean equal
+    /// logs. Otherwise it was in a removed segment, and nothing that was read is still needed.
+    pub(super) fn skip_gap(&self, group: GroupId, state: &Checkpoint) -> Vec<LogRecord> {
         let continues = self.groups.get(&group).zip(state.last).is_some_and(|(replay, last)| {
-            let ledger = &replay.found.ledger;
-            ledger.id_at(last.index) == Some(last) && ledger.purged() <= state.purged
+            let entry_index = &replay.recovered.entry_index;
+            entry_index.id_at(last.index) == Some(last) && entry_index.purged() <= state.purged
         });
         let mut records =
-            vec![if continues { LogRecord::TruncateAfter(state.last) } else { LogRecord::Forget }];
-        records.push(LogRecord::State { state: *state, is_repeated: false });
+            vec![if continues { LogRecord::TruncateAfter(state.last) } else { LogRecord::DropGroup }];
+        records.push(LogRecord::State { state: *state, is_rewrite: false });
         records.extend(state.purged.map(LogRecord::PurgeUpTo));
         records
     }
@@ -53,18 +53,18 @@ impl Replay {
         record: &LogRecord,
         is_after_gap: bool,
     ) -> Result<(), String> {
-        let so_far = state.copied().unwrap_or_default();
+        let current = state.copied().unwrap_or_default();
         match record {
-            LogRecord::Entry(entry) => check_entry(&so_far, entry),
+            LogRecord::Entry(entry) => check_entry(&current, entry),
             LogRecord::Vote(vote) => {
                 let order = |vote: &Vote| (vote.leader, vote.committed);
-                match so_far.vote {
+                match current.vote {
                     Some(old) if order(&old) > order(vote) => Err("the vote moves backwards".into()),
                     _ => Ok(()),
                 }
             }
-            LogRecord::State { state: notified, .. } => match state {
-                Some(known) if known == notified => Ok(()),
+            LogRecord::State { state: recorded, .. } => match state {
+                Some(known) if known == recorded => Ok(()),
                 None if is_after_gap => Ok(()),
                 _ => Err(format!("the state of Raft group {group} disagrees with the segments before it")),
             },
@@ -73,19 +73,19 @@ impl Replay {
     }
 
     pub(super) fn apply(&mut self, group: GroupId, record: LogRecord) {
-        if record == LogRecord::Forget {
+        if record == LogRecord::DropGroup {
             self.groups.remove(&group);
             return;
         }
         let replay = self.groups.entry(group).or_insert_with(|| match &record {
-            LogRecord::State { state, .. } => GroupReplay::beginning_with(*state),
+            LogRecord::State { state, .. } => GroupReplay::from_checkpoint(*state),
             _ => GroupReplay::default(),
         });
         replay.apply(record, self.memory_bytes_max);
     }
 
     /// Returns a group that needs entries from a missing segment.
-    pub(super) fn incomplete(&self, states: &BTreeMap<GroupId, Checkpoint>) -> Option<GroupId> {
+    pub(super) fn find_incomplete(&self, states: &BTreeMap<GroupId, Checkpoint>) -> Option<GroupId> {
         let purged_until =
             |group| states.get(group).and_then(|state| state.purged).map_or(0, |id| id.index + 1);
         self.groups
@@ -99,18 +99,18 @@ impl Replay {
     pub(super) fn check(&self, states: &BTreeMap<GroupId, Checkpoint>) -> Result<(), String> {
         for (group, replay) in &self.groups {
             let state = states.get(group).copied().unwrap_or_default();
-            replay.check(&state).map_err(|what| match *group {
-                GroupId::SYSTEM => what,
-                group => format!("Raft group {group}: {what}"),
+            replay.check(&state).map_err(|message| match *group {
+                GroupId::SYSTEM => message,
+                group => format!("Raft group {group}: {message}"),
             })?;
         }
         Ok(())
     }
 
     pub(super) fn finish(self, states: &BTreeMap<GroupId, Checkpoint>) -> BTreeMap<GroupId, RecoveredGroup> {
-        let group = |(group, GroupReplay { found, .. })| {
+        let group = |(group, GroupReplay { recovered, .. })| {
             let Checkpoint { vote, committed, .. } = states.get(&group).copied().unwrap_or_default();
-            (group, RecoveredGroup { vote, committed, ..found })
+            (group, RecoveredGroup { vote, committed, ..recovered })
         };
         self.groups.into_iter().map(group).collect()
     }
@@ -118,8 +118,8 @@ impl Replay {
 
 fn check_entry(state: &Checkpoint, entry: &LogEntry) -> Result<(), String> {
     let LogId { leader, index } = entry.id;
-    if let Some(due) = state.due().filter(|due| *due != index) {
-        return Err(format!("found entry {index}, expected {due}"));
+    if let Some(expected) = state.next_index().filter(|expected| *expected != index) {
+        return Err(format!("found entry {index}, expected {expected}"));
     }
     // The very first entry has term 0, for which there is no vote.
     if leader.term > 0 && state.vote.is_none_or(|vote| vote.leader < leader) {
@@ -129,50 +129,51 @@ fn check_entry(state: &Checkpoint, entry: &LogEntry) -> Result<(), String> {
 }
 
 impl GroupReplay {
-    fn beginning_with(state: Checkpoint) -> Self {
-        let mut replay = GroupReplay { missing_until: state.due().unwrap_or(0), ..GroupReplay::default() };
+    fn from_checkpoint(state: Checkpoint) -> Self {
+        let mut replay =
+            GroupReplay { missing_until: state.next_index().unwrap_or(0), ..GroupReplay::default() };
         if let Some(purged) = state.purged {
-            replay.found.ledger.purge(purged);
+            replay.recovered.entry_index.purge(purged);
         }
         replay
     }
 
     fn apply(&mut self, record: LogRecord, memory_bytes_max: usize) {
-        let found = &mut self.found;
+        let recovered = &mut self.recovered;
         match record {
-            LogRecord::Entry(entry) => found.push(entry, memory_bytes_max),
+            LogRecord::Entry(entry) => recovered.push(entry, memory_bytes_max),
             LogRecord::TruncateAfter(keep) => {
                 let from = keep.map_or(0, |keep| keep.index + 1);
                 self.missing_until = self.missing_until.min(from);
-                found.ledger.truncate(from);
-                while let Some(newest) = found.tail.pop_back_if(|entry| entry.id.index >= from) {
-                    found.tail_bytes -= newest.payload.len();
+                recovered.entry_index.truncate(from);
+                while let Some(newest) = recovered.tail.pop_back_if(|entry| entry.id.index >= from) {
+                    recovered.tail_bytes -= newest.payload.len();
                 }
             }
             LogRecord::PurgeUpTo(id) => {
-                found.ledger.purge(id);
-                while let Some(oldest) = found.tail.pop_front_if(|entry| entry.id.index <= id.index) {
-                    found.tail_bytes -= oldest.payload.len();
+                recovered.entry_index.purge(id);
+                while let Some(oldest) = recovered.tail.pop_front_if(|entry| entry.id.index <= id.index) {
+                    recovered.tail_bytes -= oldest.payload.len();
                 }
             }
-            LogRecord::State { is_repeated: true, .. } => {
+            LogRecord::State { is_rewrite: true, .. } => {
                 self.missing_until = 0;
-                found.ledger.clear();
-                found.tail.clear();
-                found.tail_bytes = 0;
+                recovered.entry_index.clear();
+                recovered.tail.clear();
+                recovered.tail_bytes = 0;
             }
             LogRecord::State { .. }
             | LogRecord::Vote(_)
             | LogRecord::Committed(_)
             | LogRecord::Seal
-            | LogRecord::Forget => {}
+            | LogRecord::DropGroup => {}
         }
     }
 
     fn check(&self, state: &Checkpoint) -> Result<(), String> {
         let Checkpoint { purged, committed, last, .. } = *state;
-        let ledger = &self.found.ledger;
-        let first = (!ledger.is_empty()).then(|| ledger.first_index());
+        let entry_index = &self.recovered.entry_index;
+        let first = (!entry_index.is_empty()).then(|| entry_index.first_index());
         if let (Some(first), Some(purged)) = (first, purged)
             && first != purged.index + 1
         {
@@ -181,7 +182,7 @@ impl GroupReplay {
                 purged.index
             ));
         }
-        if ledger.last() != last {
+        if entry_index.last() != last {
             return Err(format!("the log ends with {last:?} but does not contain that entry"));
         }
         let Some(committed) = committed else { return Ok(()) };
@@ -192,8 +193,8 @@ impl GroupReplay {
                 committed.index
             ));
         }
-        let there = ledger.id_at(committed.index).filter(|id| Some(*id) != purged);
-        match there {
+        let stored = entry_index.id_at(committed.index).filter(|id| Some(*id) != purged);
+        match stored {
             Some(id) if id != committed => Err(format!(
                 "entry {} is marked as committed with term {}, but the stored entry has term {}",
                 committed.index, committed.leader.term, id.leader.term

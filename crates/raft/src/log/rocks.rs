@@ -9,7 +9,7 @@
 //! loss is noticed.
 //!
 //! RocksDB checks its checksums. An interrupted write at the end of its write-ahead log is truncated; any
-//! other corruption is an error, and so is a log that ends before what was synced (`rocks_witness.rs`).
+//! other corruption is an error, and so is a log that ends before what was synced (`rocks_sync_marker.rs`).
 
 use std::io;
 use std::ops::Range;
@@ -24,10 +24,10 @@ use rocksdb::{
 use samyama_base::directory::Directory;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, to_borsh};
 
-use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, RecoveredGroup, WriteError};
+use super::backend::{EntryReader, LogMetrics, RaftLogBackend, Recovered, RecoveredGroup, WriteError};
 use super::format::LogRecord;
 use super::rocks_space::FreeSpace;
-use super::rocks_witness::Witness;
+use super::rocks_sync_marker::SyncMarker;
 use super::types::{LogEntry, LogId, Vote};
 use crate::{GroupId, LogIndex};
 
@@ -42,9 +42,9 @@ pub(crate) struct RocksLog {
     db: Arc<Db>,
     /// RocksDB reaches its files through this descriptor, so it is dropped after `db`.
     directory: Arc<Directory>,
-    gauges: Arc<Gauges>,
+    metrics: Arc<LogMetrics>,
     sync: bool,
-    witness: Witness,
+    sync_marker: SyncMarker,
     space: FreeSpace,
     /// The number of batches so far. RocksDB's own sequence number can decrease after a column family was
     /// dropped.
@@ -63,7 +63,7 @@ fn options() -> Options {
     options
 }
 
-fn other(error: impl std::fmt::Display) -> io::Error {
+fn rocks_error(error: impl std::fmt::Display) -> io::Error {
     io::Error::other(format!("RocksDB: {error}"))
 }
 
@@ -90,9 +90,9 @@ fn decode_entry(key: &[u8], mut value: &[u8]) -> Result<LogEntry, FormatError> {
 
 /// Returns whether a group that has voted has no column family. RocksDB loses families if its manifest is
 /// corrupt.
-fn lacks_a_group(db: &Db) -> io::Result<bool> {
+fn is_missing_group(db: &Db) -> io::Result<bool> {
     for item in db.iterator(IteratorMode::Start) {
-        let (key, _) = item.map_err(other)?;
+        let (key, _) = item.map_err(rocks_error)?;
         if String::from_utf8_lossy(&key)
             .strip_prefix(GROUP_KEY)
             .is_some_and(|name| db.cf_handle(name).is_none())
@@ -115,38 +115,41 @@ impl RocksLog {
         sync: bool,
         memory_bytes_max: usize,
     ) -> io::Result<(Recovered, RocksLog)> {
-        // RocksDB chooses the permissions of its files, so only the directory keeps others out.
+        // RocksDB chooses the permissions of its files, so only the directory restricts access.
         let directory = Arc::new(Directory::create(path)?);
         let path = &directory.pinned_path();
         // RocksDB writes files when it opens a database.
-        let (space, gauges) = (FreeSpace(Arc::clone(&directory)), Arc::<Gauges>::default());
-        if let Err(WriteError::NoSpace(why) | WriteError::Failed(why)) = space.check(0, &gauges) {
-            return Err(io::Error::new(io::ErrorKind::StorageFull, format!("{why}; then restart the node")));
+        let (space, metrics) = (FreeSpace(Arc::clone(&directory)), Arc::<LogMetrics>::default());
+        if let Err(WriteError::NoSpace(reason) | WriteError::Failed(reason)) = space.check(0, &metrics) {
+            return Err(io::Error::new(
+                io::ErrorKind::StorageFull,
+                format!("{reason}; then restart the node"),
+            ));
         }
         let families = Db::list_cf(&options(), path).unwrap_or_else(|_| vec![DEFAULT.to_owned()]);
-        let db = Db::open_cf(&options(), path, &families).map_err(other)?;
-        let (witness, synced) = Witness::open(path)?;
-        let batches = db.get("batches").map_err(other)?;
-        let batches = batches.map_or(Ok(0), |bytes| (&bytes[..]).take_u64()).map_err(other)?;
-        if batches < synced || lacks_a_group(&db)? {
-            return Err(other(format!(
+        let db = Db::open_cf(&options(), path, &families).map_err(rocks_error)?;
+        let (sync_marker, synced) = SyncMarker::open(path)?;
+        let batches = db.get("batches").map_err(rocks_error)?;
+        let batches = batches.map_or(Ok(0), |bytes| (&bytes[..]).take_u64()).map_err(rocks_error)?;
+        if batches < synced || is_missing_group(&db)? {
+            return Err(rocks_error(format!(
                 "the log in {} is corrupt: acknowledged writes are missing. Remove this node from the \
                  cluster and add a new one, or restore a backup",
                 directory.path().display()
             )));
         }
         let expected = [FORMAT, owner].concat();
-        match db.get("format").map_err(other)? {
-            None => db.put("format", &expected).map_err(other)?,
+        match db.get("format").map_err(rocks_error)? {
+            None => db.put("format", &expected).map_err(rocks_error)?,
             Some(found) if found == expected => {}
-            Some(_) => return Err(other("the log belongs to another node, or has a different format")),
+            Some(_) => return Err(rocks_error("the log belongs to another node, or has a different format")),
         }
-        let log = RocksLog { db: Arc::new(db), directory, gauges, sync, witness, space, batches };
+        let log = RocksLog { db: Arc::new(db), directory, metrics, sync, sync_marker, space, batches };
         let mut recovered = Recovered::default();
         for family in families.iter().filter(|family| *family != DEFAULT) {
-            let group = family.parse().map_err(other)?;
+            let group = family.parse().map_err(rocks_error)?;
             let found = log.recover(family, memory_bytes_max)?;
-            if found.vote.is_some() || found.ledger.last().is_some() {
+            if found.vote.is_some() || found.entry_index.last().is_some() {
                 recovered.groups.insert(GroupId(group), found);
             }
         }
@@ -154,22 +157,28 @@ impl RocksLog {
     }
 
     fn recover(&self, family: &str, memory_bytes_max: usize) -> io::Result<RecoveredGroup> {
-        let family = self.db.cf_handle(family).ok_or_else(|| other("a column family is missing"))?;
-        let state = |key: &str| self.db.get_cf(&family, key).map_err(other);
-        let id = |bytes: Vec<u8>| borsh::from_slice::<LogId>(&bytes).map_err(other);
+        let family = self.db.cf_handle(family).ok_or_else(|| rocks_error("a column family is missing"))?;
+        let state = |key: &str| self.db.get_cf(&family, key).map_err(rocks_error);
+        let id = |bytes: Vec<u8>| borsh::from_slice::<LogId>(&bytes).map_err(rocks_error);
         let mut group = RecoveredGroup {
-            vote: state("vote")?.map(|bytes| borsh::from_slice::<Vote>(&bytes).map_err(other)).transpose()?,
+            vote: state("vote")?
+                .map(|bytes| borsh::from_slice::<Vote>(&bytes).map_err(rocks_error))
+                .transpose()?,
             committed: state("committed")?.map(id).transpose()?,
             ..RecoveredGroup::default()
         };
         if let Some(purged) = state("purged")?.map(id).transpose()? {
-            group.ledger.purge(purged);
+            group.entry_index.purge(purged);
         }
-        for entry in entries(&self.db, &family, group.ledger.first_index()) {
+        for entry in entries(&self.db, &family, group.entry_index.first_index()) {
             let entry = entry?;
-            if !group.ledger.is_empty() && entry.id.index != group.ledger.last().map_or(0, |id| id.index + 1)
+            if !group.entry_index.is_empty()
+                && entry.id.index != group.entry_index.last().map_or(0, |id| id.index + 1)
             {
-                return Err(other(format!("entry {} does not follow the one before it", entry.id.index)));
+                return Err(rocks_error(format!(
+                    "entry {} does not follow the one before it",
+                    entry.id.index
+                )));
             }
             group.push(entry, memory_bytes_max);
         }
@@ -182,8 +191,8 @@ impl RocksLog {
         if let Some(family) = self.db.cf_handle(&name) {
             return Ok(family);
         }
-        self.db.create_cf(&name, &options()).map_err(other)?;
-        self.db.cf_handle(&name).ok_or_else(|| other("a new column family is missing"))
+        self.db.create_cf(&name, &options()).map_err(rocks_error)?;
+        self.db.cf_handle(&name).ok_or_else(|| rocks_error("a new column family is missing"))
     }
 
     fn put(&self, batch: &mut WriteBatch, group: GroupId, record: &LogRecord) -> io::Result<()> {
@@ -207,16 +216,16 @@ impl RocksLog {
             }
             LogRecord::Committed(id) => put_id(batch, "committed", id),
             // These apply only to segment files. A group is deleted after the batch.
-            LogRecord::Seal | LogRecord::State { .. } | LogRecord::Forget => {}
+            LogRecord::Seal | LogRecord::State { .. } | LogRecord::DropGroup => {}
         }
         Ok(())
     }
 
-    /// Writes one batch. Only its last record may be a `Forget`.
+    /// Writes one batch. Only its last record may be a `DropGroup`.
     fn write_batch(&mut self, records: &[(GroupId, LogRecord)]) -> io::Result<()> {
         let mut batch = WriteBatch::default();
         for (group, record) in records {
-            if *record == LogRecord::Forget {
+            if *record == LogRecord::DropGroup {
                 batch.delete(format!("{GROUP_KEY}{group}"));
                 // The column family is dropped after the batch, and a crash may come between the two.
                 batch.delete_range_cf(&self.family(*group)?, [0], [u8::MAX]);
@@ -229,18 +238,18 @@ impl RocksLog {
         count.put_u64(self.batches);
         batch.put("batches", count);
         let mut options = WriteOptions::default();
-        let is_urgent = records.iter().any(|(_, record)| !matches!(record, LogRecord::Committed(_)));
-        options.set_sync(self.sync && is_urgent);
-        self.gauges.record_write(batch.size_in_bytes());
-        self.db.write_opt(batch, &options).map_err(other)?;
-        self.witness.check_not_deleted()?;
-        if self.sync && is_urgent {
-            self.witness.track(self.batches)?;
+        let needs_sync = records.iter().any(|(_, record)| !matches!(record, LogRecord::Committed(_)));
+        options.set_sync(self.sync && needs_sync);
+        self.metrics.record_write(batch.size_in_bytes());
+        self.db.write_opt(batch, &options).map_err(rocks_error)?;
+        self.sync_marker.check_not_deleted()?;
+        if self.sync && needs_sync {
+            self.sync_marker.track(self.batches)?;
         }
-        self.gauges.record_fsync();
-        for (group, _) in records.iter().filter(|(_, record)| *record == LogRecord::Forget) {
+        self.metrics.record_fsync();
+        for (group, _) in records.iter().filter(|(_, record)| *record == LogRecord::DropGroup) {
             if self.db.cf_handle(&group.to_string()).is_some() {
-                self.db.drop_cf(&group.to_string()).map_err(other)?;
+                self.db.drop_cf(&group.to_string()).map_err(rocks_error)?;
             }
         }
         Ok(())
@@ -257,10 +266,10 @@ fn entries<'a>(
     let found = db.iterator_cf(family, IteratorMode::From(&start, Direction::Forward));
     found.map_while(|item| match item {
         Ok((key, value)) if key.len() == 9 && key[0] == b'e' => {
-            Some(decode_entry(&key, &value).map_err(other))
+            Some(decode_entry(&key, &value).map_err(rocks_error))
         }
         Ok(_) => None,
-        Err(error) => Some(Err(other(error))),
+        Err(error) => Some(Err(rocks_error(error))),
     })
 }
 
@@ -270,9 +279,9 @@ impl RaftLogBackend for RocksLog {
             LogRecord::Entry(entry) => entry.payload.len() as u64,
             _ => 0,
         };
-        self.space.check(records.iter().map(payload_bytes).sum(), &self.gauges)?;
-        // Records after a `Forget` may be those of the same group, which was reopened.
-        let mut batches = records.split_inclusive(|(_, record)| *record == LogRecord::Forget);
+        self.space.check(records.iter().map(payload_bytes).sum(), &self.metrics)?;
+        // Records after a `DropGroup` may belong to the same group, if it was reopened.
+        let mut batches = records.split_inclusive(|(_, record)| *record == LogRecord::DropGroup);
         batches.try_for_each(|batch| self.write_batch(batch)).map_err(|error| {
             WriteError::Failed(format!(
                 "{error}: the node must stop. If the disk is full, free some space and restart it"
@@ -284,12 +293,12 @@ impl RaftLogBackend for RocksLog {
         Arc::new(RocksReader { db: Arc::clone(&self.db), _directory: Arc::clone(&self.directory) })
     }
 
-    fn gauges(&self) -> Arc<Gauges> {
-        Arc::clone(&self.gauges)
+    fn metrics(&self) -> Arc<LogMetrics> {
+        Arc::clone(&self.metrics)
     }
 
     fn idle(&mut self) -> Result<(), WriteError> {
-        self.space.check(0, &self.gauges)
+        self.space.check(0, &self.metrics)
     }
 }
 
@@ -302,9 +311,9 @@ impl EntryReader for RocksReader {
     fn read(&self, group: GroupId, range: Range<LogIndex>) -> io::Result<Vec<LogEntry>> {
         let Some(family) = self.db.cf_handle(&group.to_string()) else { return Ok(Vec::new()) };
         let mut found = Vec::new();
-        for (due, entry) in range.clone().zip(entries(&self.db, &family, range.start)) {
+        for (expected, entry) in range.clone().zip(entries(&self.db, &family, range.start)) {
             let entry = entry?;
-            if entry.id.index != due {
+            if entry.id.index != expected {
                 break;
             }
             found.push(entry);
@@ -351,16 +360,16 @@ mod tests {
                 both.iter().flat_map(|group| batch.iter().map(|record| (*group, record.clone()))).collect();
             log.write(&batch).unwrap();
         }
-        log.write(&[(GroupId(9), LogRecord::Forget)]).unwrap();
+        log.write(&[(GroupId(9), LogRecord::DropGroup)]).unwrap();
         drop(log);
         assert!(RocksLog::open(&path, &[8; 24], true, 40).is_err(), "it belongs to another node");
         let (mut recovered, log) = RocksLog::open(&path, &OWNER, true, 40).unwrap();
         assert_eq!(recovered.groups.len(), 1, "a deleted group still exists");
         let group = recovered.groups.remove(&GroupId(0)).unwrap();
         assert_eq!((group.vote, group.committed), (Some(vote), Some(entry(1, 0).id)));
-        assert_eq!(group.ledger.purged(), Some(entry(0, 0).id));
-        assert_eq!((group.ledger.first_index(), group.ledger.last()), (1, Some(entry(3, 0).id)));
-        assert_eq!(group.tail, [entry(2, 30), entry(3, 5)], "about as many bytes as were asked for");
+        assert_eq!(group.entry_index.purged(), Some(entry(0, 0).id));
+        assert_eq!((group.entry_index.first_index(), group.entry_index.last()), (1, Some(entry(3, 0).id)));
+        assert_eq!(group.tail, [entry(2, 30), entry(3, 5)], "roughly the requested size");
         let all = log.reader().read(GroupId(0), 0..9).unwrap();
         assert!(all.is_empty(), "entry 0 is purged, so nothing follows without a gap");
         assert_eq!(log.reader().read(GroupId(0), 1..9).unwrap(), [entry(1, 20), entry(2, 30), entry(3, 5)]);
@@ -381,20 +390,20 @@ mod tests {
     }
 
     #[test]
-    fn a_forgotten_group_begins_empty_again() {
+    fn a_dropped_group_reopens_empty() {
         let directory = tempfile::tempdir().unwrap();
         let open = || {
             let (recovered, backend) = RocksLog::open(directory.path(), &OWNER, true, 0).unwrap();
-            NodeLog::over(recovered, Box::new(backend), 0)
+            NodeLog::with_backend(recovered, Box::new(backend), 0)
         };
-        super::super::close_tests::check_that_a_forgotten_group_begins_empty(open);
+        super::super::close_tests::assert_dropped_group_reopens_empty(open);
     }
 
     #[test]
     fn a_group_reads_old_entries_back() {
         let directory = tempfile::tempdir().unwrap();
         let (recovered, backend) = RocksLog::open(directory.path(), &OWNER, true, 100).unwrap();
-        let (node, mut writer) = NodeLog::over(recovered, Box::new(backend), 100);
+        let (node, mut writer) = NodeLog::with_backend(recovered, Box::new(backend), 100);
         let log = node.group(GroupId(3)).unwrap();
         let entries: Vec<_> = (0..50).map(|index| entry(index, 50)).collect();
         log.append(entries.clone(), super::super::FlushCallback::new(|_| {})).unwrap();

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::backend::RaftLogBackend;
 use super::format::LogRecord;
 use super::rocks::RocksLog;
-use super::rocks_witness;
+use super::rocks_sync_marker;
 use super::types::{EntryKind, LogEntry, LogId, Vote};
 use crate::{GroupId, Leadership};
 
@@ -27,7 +27,7 @@ fn entry(term: u64, index: u64) -> LogEntry {
     LogEntry { id, kind: EntryKind::Normal, payload: Bytes::from(vec![index as u8; 9]) }
 }
 
-fn files_in(directory: &Path) -> Files {
+fn read_files(directory: &Path) -> Files {
     let read = |file: fs::DirEntry| (file.file_name().into_string().unwrap(), fs::read(file.path()).unwrap());
     let mut files: Files = fs::read_dir(directory).unwrap().flatten().map(read).collect();
     // These are diagnostic logs, which RocksDB does not read.
@@ -52,7 +52,7 @@ fn history(directory: &Path) -> Vec<(Files, Content)> {
         let batch: Vec<_> =
             records.iter().flat_map(|record| GROUPS.map(|group| (group, record.clone()))).collect();
         log.write(&batch).unwrap();
-        states.push((files_in(directory), (Some(vote(term)), entries)));
+        states.push((read_files(directory), (Some(vote(term)), entries)));
     }
     states
 }
@@ -62,20 +62,23 @@ fn recovers(files: &Files, (vote, entries): &Content) -> io::Result<bool> {
     let directory = tempfile::tempdir().unwrap();
     files.iter().for_each(|(name, bytes)| fs::write(directory.path().join(name), bytes).unwrap());
     let (recovered, _log) = RocksLog::open(directory.path(), &OWNER, true, usize::MAX)?;
-    let has_it =
+    let is_intact =
         |id| recovered.groups.get(id).is_some_and(|group| group.vote == *vote && group.tail == *entries);
-    Ok(GROUPS.iter().all(has_it))
+    Ok(GROUPS.iter().all(is_intact))
 }
 
 #[test]
-fn a_batch_that_is_torn_at_any_offset_is_cut_off_unless_it_was_acknowledged() {
+fn a_torn_batch_is_truncated_unless_it_was_acknowledged() {
     for pair in history(tempfile::tempdir().unwrap().path()).windows(2) {
         let ((before, old), (after, new)) = (&pair[0], &pair[1]);
-        let (name, whole) = after.iter().rfind(|(name, _)| name.ends_with(".log")).unwrap();
+        let (name, complete) = after.iter().rfind(|(name, _)| name.ends_with(".log")).unwrap();
         let mut files = before.clone();
-        for len in before[name].len()..=whole.len() {
-            files.insert(name.clone(), whole[..len].to_vec());
-            assert!(recovers(&files, if len == whole.len() { new } else { old }).unwrap(), "torn at {len}");
+        for len in before[name].len()..=complete.len() {
+            files.insert(name.clone(), complete[..len].to_vec());
+            assert!(
+                recovers(&files, if len == complete.len() { new } else { old }).unwrap(),
+                "torn at {len}"
+            );
         }
         let mut shortened = after.clone();
         shortened.insert(name.clone(), before[name].clone());
@@ -85,25 +88,25 @@ fn a_batch_that_is_torn_at_any_offset_is_cut_off_unless_it_was_acknowledged() {
 
 /// Flips a bit in every `step`th byte of each file. Returns the offsets at which the log then opens with
 /// different content.
-fn unnoticed_flips(files: &Files, content: &Content, step: usize) -> Vec<(String, usize)> {
-    let places =
+fn undetected_flips(files: &Files, content: &Content, step: usize) -> Vec<(String, usize)> {
+    let offsets =
         files.iter().flat_map(|(name, bytes)| (0..bytes.len()).step_by(step).map(|at| (name.clone(), at)));
-    let is_unnoticed = |(name, at): &(String, usize)| {
+    let is_undetected = |(name, at): &(String, usize)| {
         let mut corrupt = files.clone();
         corrupt.get_mut(name).unwrap()[*at] ^= 1 << (at % 8);
         matches!(recovers(&corrupt, content), Ok(false))
     };
-    places.filter(is_unnoticed).collect()
+    offsets.filter(is_undetected).collect()
 }
 
 #[test]
 fn a_flipped_bit_is_rejected_or_changes_nothing() {
     let directory = tempfile::tempdir().unwrap();
     let (mut files, content) = history(directory.path()).pop().unwrap();
-    assert_eq!(unnoticed_flips(&files, &content, 1), []);
-    files.remove(rocks_witness::NAME);
-    assert_ne!(unnoticed_flips(&files, &content, 1), [], "RocksDB notices everything by itself");
+    assert_eq!(undetected_flips(&files, &content, 1), []);
+    files.remove(rocks_sync_marker::NAME);
+    assert_ne!(undetected_flips(&files, &content, 1), [], "RocksDB alone misses some corruption");
     // The next start moves the write-ahead log into tables.
     drop(RocksLog::open(directory.path(), &OWNER, true, usize::MAX).unwrap());
-    assert_eq!(unnoticed_flips(&files_in(directory.path()), &content, 5), []);
+    assert_eq!(undetected_flips(&read_files(directory.path()), &content, 5), []);
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use samyama_base::directory::Directory;
 
-use super::backend::{Gauges, WriteError};
+use super::backend::{LogMetrics, WriteError};
 
 /// With less free space, new writes are rejected. The rest is for votes, for already accepted writes, and for
 /// the tables that RocksDB writes in the background.
@@ -19,15 +19,15 @@ const MARGIN_BYTES: u64 = 4 << 20;
 pub(super) struct FreeSpace(pub(super) Arc<Directory>);
 
 impl FreeSpace {
-    /// Sets or clears the shortage in `gauges`.
+    /// Updates the disk-full state in `metrics`.
     ///
     /// # Errors
     /// [`WriteError::NoSpace`] if a batch of this size must wait.
-    pub(super) fn check(&self, batch_bytes: u64, gauges: &Gauges) -> Result<(), WriteError> {
+    pub(super) fn check(&self, batch_bytes: u64, metrics: &LogMetrics) -> Result<(), WriteError> {
         // If the space cannot be measured, the write itself will report the error.
         let Ok(disk) = rustix::fs::fstatvfs(&self.0) else { return Ok(()) };
         let left_bytes = disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(batch_bytes);
-        let why = || {
+        let reason = || {
             format!(
                 "{}: no space for the log (RocksDB needs {} MiB of free space). Writes are rejected until \
                  space is freed or the volume is enlarged",
@@ -35,8 +35,8 @@ impl FreeSpace {
                 FREE_BYTES_MIN >> 20
             )
         };
-        gauges.set_space(left_bytes.saturating_sub(MARGIN_BYTES));
-        gauges.set_shortage((left_bytes < FREE_BYTES_MIN).then(why));
-        if left_bytes < MARGIN_BYTES { Err(WriteError::NoSpace(why())) } else { Ok(()) }
+        metrics.set_space(left_bytes.saturating_sub(MARGIN_BYTES));
+        metrics.set_disk_full((left_bytes < FREE_BYTES_MIN).then(reason));
+        if left_bytes < MARGIN_BYTES { Err(WriteError::NoSpace(reason())) } else { Ok(()) }
     }
 }

@@ -2,9 +2,9 @@
 //! records, then zeros.
 //!
 //! A segment begins as `spare.tmp`, a file with space reserved for the whole segment and zeros in its first
-//! part. It becomes a segment when the previous segment is sealed and durable: the header and the records that
-//! repeat the state of the log are written and synced, the file is renamed, and the directory is synced. So only the newest segment can have a torn tail,
-//! and only making a spare file needs disk space.
+//! part. It becomes a segment when the previous segment is sealed and durable: the header and the records
+//! that checkpoint the state of the log are written and synced, the file is renamed, and the directory is
+//! synced. So only the newest segment can have a torn tail, and only creating a spare file needs disk space.
 //!
 //! Zeros are written ahead of the records, because a sync that does not have to grow the file is nearly twice
 //! as fast.
@@ -31,8 +31,8 @@ pub(super) fn name(first_sequence: u64) -> String {
     format!("{first_sequence:016x}.wal")
 }
 
-/// Returns the first sequence number in a segment's file name, or None if the name is not that of a segment.
-pub(super) fn sequence_of(name: &str) -> Option<u64> {
+/// Parses the first sequence number from a segment's file name. Returns None for other files.
+pub(super) fn parse_name(name: &str) -> Option<u64> {
     let digits = name.strip_suffix(".wal")?;
     (digits.len() == 16).then(|| u64::from_str_radix(digits, 16).ok()).flatten()
 }
@@ -43,7 +43,7 @@ pub(super) fn sequence_of(name: &str) -> Option<u64> {
 /// # Errors
 /// Any I/O error. A file that was created by this call is then removed, so that it does not use up disk
 /// space.
-pub(super) fn make_spare(disk: &dyn Disk, segment_bytes: u64) -> io::Result<Arc<dyn DiskFile>> {
+pub(super) fn create_spare(disk: &dyn Disk, segment_bytes: u64) -> io::Result<Arc<dyn DiskFile>> {
     let exists = disk.list()?.iter().any(|name| name == SPARE);
     let file = disk.open(SPARE)?;
     // The process may have exited while turning this file into a segment. Then there are records in it.
@@ -58,7 +58,7 @@ pub(super) fn make_spare(disk: &dyn Disk, segment_bytes: u64) -> io::Result<Arc<
         Ok(()) => Ok(file),
         Err(error) => {
             if !exists {
-                // The caller needs the first error, not one from cleaning up.
+                // Report the original error, not a cleanup error.
                 let _ = disk.remove(SPARE);
             }
             Err(error)

@@ -3,7 +3,7 @@
 //! Each batch takes one write and one `fdatasync`, whatever the number of groups that have records in it. A
 //! helper thread (`helper.rs`) prepares two things, so that the writer does not wait for them: zeros after
 //! the write position, and the spare file for the next segment, once half of the current segment is used. If
-//! there is no space for a spare file, new writes should be rejected ([`Gauges::shortage`]). Writes that were
+//! there is no space for a spare file, new writes should be rejected ([`LogMetrics::disk_full_reason`]). Writes that were
 //! already accepted go into the other half of the current segment (`docs/architecture/storage.md`).
 //!
 //! The records of all groups are interleaved in the segments. `reclaim.rs` prevents a mostly idle group from
@@ -12,7 +12,7 @@
 use std::io;
 use std::sync::Arc;
 
-use super::backend::{EntryReader, Gauges, RaftLogBackend, WriteError};
+use super::backend::{EntryReader, LogMetrics, RaftLogBackend, WriteError};
 use super::contents::{Contents, SegmentStart};
 use super::errors::{classify, failed};
 use super::format::{LogRecord, RecordPosition, seed, write_record};
@@ -23,21 +23,20 @@ use crate::GroupId;
 use crate::disk::{Disk, DiskFile};
 use crate::threads::{Receiver, channel};
 
-/// The number of zero bytes that the helper thread is asked to write at a time. It is asked again when less
-/// than half of this number is left after the write position.
+/// The number of bytes to zero-fill at a time. The next fill starts when less than half remains ahead of the
+/// write position.
 const ZEROS_AHEAD_BYTES: u64 = 4 << 20;
 /// The space that each segment keeps for its seal.
 const SEAL_BYTES: u64 = 64;
 
-/// Settings of the log in disk.
+/// Settings of the on-disk log.
 #[derive(Clone, Copy, Debug)]
 pub struct LogOptions {
     /// The size of a segment file.
     pub segment_bytes: u64,
     /// Whether `fdatasync` is called before a callback reports success.
     pub sync: bool,
-    /// Maximum size of the newest entries of a group that stay in memory, in bytes of payload. Older ones are
-    /// read from disk.
+    /// The size limit of each group's in-memory log tail, in payload bytes. Older entries are read from disk.
     pub memory_bytes_max: usize,
 }
 
@@ -66,21 +65,21 @@ pub(super) struct Segments {
     reserved: u64,
     /// True if the current segment is sealed and the next one could not be started.
     is_sealed: bool,
-    /// The offset after the records with which the current segment began.
-    began_until: u64,
+    /// The offset after the current segment's initial records.
+    preamble_end: u64,
     /// The current segment contains zeros up to this offset, or the helper thread was asked to write them.
     zeros_until: u64,
-    /// Keeps the writer and the helper thread apart in the current segment.
+    /// Prevents the writer and the helper from overlapping in the current segment.
     frontier: Arc<Frontier>,
     /// The current segment, opened a second time for the helper thread. The operating system reports a failed
     /// write-back once per file descriptor, and the writer must not miss the errors of its own writes.
     /// None if it could not be opened; then no zeros are written ahead, and syncs take longer.
-    helpers_file: Option<Arc<dyn DiskFile>>,
+    helper_file: Option<Arc<dyn DiskFile>>,
     /// The number of batches so far.
     batches: usize,
     buffer: Vec<u8>,
     spare: Spare,
-    gauges: Arc<Gauges>,
+    metrics: Arc<LogMetrics>,
     helper: Helper,
 }
 
@@ -103,7 +102,7 @@ impl Segments {
     ) -> io::Result<Self> {
         let len = position.file.len()?;
         let first_sequence = position.contents.segments.last().map_or(0, |segment| segment.first_sequence);
-        let gauges = Arc::<Gauges>::default();
+        let metrics = Arc::<LogMetrics>::default();
         // Space for a segment is usually reserved when it is created, and then this call needs none. If the
         // call fails, only the current length of the file is certain to have space.
         let is_reserved = position.file.reserve(options.segment_bytes).is_ok();
@@ -112,15 +111,15 @@ impl Segments {
             batch_first: position.sequence,
             reserved: if is_reserved { options.segment_bytes.max(len) } else { len },
             is_sealed: false,
-            began_until: HEADER_BYTES,
+            preamble_end: HEADER_BYTES,
             zeros_until: len,
             frontier: Arc::new(Frontier::at(position.offset)),
-            helpers_file: disk.open(&segment::name(first_sequence)).ok(),
+            helper_file: disk.open(&segment::name(first_sequence)).ok(),
             batches: 0,
             buffer: Vec::new(),
             spare: Spare::Absent,
-            helper: Helper::new(Arc::clone(&disk), Arc::clone(&gauges)),
-            gauges,
+            helper: Helper::new(Arc::clone(&disk), Arc::clone(&metrics)),
+            metrics,
             disk,
             owner,
             options,
@@ -133,7 +132,7 @@ impl Segments {
     }
 
     fn record_space(&self) {
-        self.gauges.set_space(self.reserved.saturating_sub(self.position.offset + SEAL_BYTES));
+        self.metrics.set_space(self.reserved.saturating_sub(self.position.offset + SEAL_BYTES));
     }
 
     /// Returns the file name of the current segment.
@@ -144,7 +143,7 @@ impl Segments {
         }
     }
 
-    fn place(&self) -> RecordPosition {
+    fn record_position(&self) -> RecordPosition {
         RecordPosition {
             seed: self.seed,
             offset: self.position.offset + self.buffer.len() as u64,
@@ -153,12 +152,12 @@ impl Segments {
         }
     }
 
-    /// Makes sure that `bytes` fit at the write position and that writing them needs no new disk space.
+    /// Ensures that `bytes` fit at the write position and that writing them needs no new disk space.
     /// Starts the next segment if necessary.
-    fn make_space(&mut self, bytes: u64) -> Result<(), WriteError> {
+    fn ensure_space(&mut self, bytes: u64) -> Result<(), WriteError> {
         let is_full = self.position.offset + bytes + SEAL_BYTES > self.options.segment_bytes;
         // A batch that is larger than a segment gets its own segment, which then grows beyond the usual size.
-        if self.is_sealed || (is_full && self.position.offset > self.began_until) {
+        if self.is_sealed || (is_full && self.position.offset > self.preamble_end) {
             self.rotate()?;
         }
         let end = self.position.offset + bytes + SEAL_BYTES;
@@ -178,34 +177,35 @@ impl Segments {
         let name = self.name();
         if !self.is_sealed {
             self.buffer.clear();
-            write_record(&LogRecord::Seal, GroupId::SYSTEM, self.place(), &mut self.buffer);
+            write_record(&LogRecord::Seal, GroupId::SYSTEM, self.record_position(), &mut self.buffer);
             self.position.sequence += 1;
             let sealed = self.put_buffer().and_then(|()| self.position.file.sync_data());
             sealed.map_err(|error| failed(&*self.disk, &name, &error))?;
-            self.gauges.record_fsync();
+            self.metrics.record_fsync();
             self.is_sealed = true;
         }
-        let records = self.position.contents.first_records(self.options.segment_bytes);
+        let records = self.position.contents.initial_records(self.options.segment_bytes);
         let records = records.map_err(|error| failed(&*self.disk, &name, &error))?;
         let first_sequence = self.position.sequence;
-        let begun = self.position.contents.begin(&*self.disk, &spare, first_sequence, &self.owner, &records);
-        let SegmentStart { offset, sequence } = match begun {
-            Ok(begun) => begun,
+        let start = self.position.contents.begin(&*self.disk, &spare, first_sequence, &self.owner, &records);
+        let SegmentStart { offset, sequence } = match start {
+            Ok(start) => start,
             Err(error) => {
                 self.spare = Spare::Ready(spare);
                 return Err(classify(&*self.disk, &name, &error));
             }
         };
         self.zeros_until = spare.len().map_err(|error| failed(&*self.disk, &name, &error))?;
-        self.helpers_file = self.disk.open(&segment::name(first_sequence)).ok();
+        self.helper_file = self.disk.open(&segment::name(first_sequence)).ok();
         self.position.file = spare;
         self.seed = seed(&self.owner, first_sequence);
         (self.position.offset, self.position.sequence) = (offset, sequence);
-        (self.began_until, self.batch_first) = (offset, sequence);
+        (self.preamble_end, self.batch_first) = (offset, sequence);
         self.frontier = Arc::new(Frontier::at(offset));
         self.reserved = self.options.segment_bytes.max(offset);
         self.is_sealed = false;
-        self.gauges.set_holding(self.position.contents.holding(self.options.segment_bytes));
+        self.metrics
+            .set_compaction_blockers(self.position.contents.compaction_blockers(self.options.segment_bytes));
         self.remove_obsolete();
         Ok(())
     }
@@ -213,16 +213,16 @@ impl Segments {
     fn put_records(&mut self, records: &[(GroupId, LogRecord)]) -> io::Result<()> {
         self.buffer.clear();
         for (group, record) in records {
-            let place = self.place();
-            write_record(record, *group, place, &mut self.buffer);
+            let record_position = self.record_position();
+            write_record(record, *group, record_position, &mut self.buffer);
             self.position.sequence += 1;
-            self.position.contents.track(*group, record, place.offset);
+            self.position.contents.track(*group, record, record_position.offset);
         }
         self.put_buffer()?;
         let needs_flush = records.iter().any(|(_, record)| !matches!(record, LogRecord::Committed(_)));
         if needs_flush && self.options.sync {
             self.position.file.sync_data()?;
-            self.gauges.record_fsync();
+            self.metrics.record_fsync();
             self.batch_first = self.position.sequence;
         }
         Ok(())
@@ -244,7 +244,7 @@ impl Segments {
         self.frontier.advance(end);
         self.position.file.write_all_at(&self.buffer, self.position.offset)?;
         self.position.offset = end;
-        self.gauges.record_write(self.buffer.len());
+        self.metrics.record_write(self.buffer.len());
         Ok(())
     }
 
@@ -258,8 +258,8 @@ impl Segments {
 
     /// Asks the helper for the spare file, and returns the channel for its response.
     fn request_spare(&self) -> Receiver<SpareResult> {
-        let (answer, responses) = channel();
-        self.helper.submit(HelperJob::Spare { bytes: self.options.segment_bytes, answer });
+        let (reply, responses) = channel();
+        self.helper.submit(HelperJob::Spare { bytes: self.options.segment_bytes, reply });
         responses
     }
 
@@ -270,7 +270,7 @@ impl Segments {
             Spare::Requested(responses) => match responses.recv() {
                 // The response may be old, and space may have been freed since.
                 Ok(Err(WriteError::NoSpace(_))) | Err(_) => self.request_spare(),
-                Ok(made) => return made,
+                Ok(result) => return result,
             },
             Spare::Absent => self.request_spare(),
         };
@@ -289,12 +289,12 @@ impl Segments {
                 Err(_) => {}
             }
         }
-        let is_due =
-            self.position.offset > self.options.segment_bytes / 2 || self.gauges.shortage().is_some();
+        let is_due = self.position.offset > self.options.segment_bytes / 2
+            || self.metrics.disk_full_reason().is_some();
         if is_due && matches!(self.spare, Spare::Absent) {
             self.spare = Spare::Requested(self.request_spare());
         }
-        let Some(file) = self.helpers_file.as_ref().filter(|_| self.helper.has_thread()) else {
+        let Some(file) = self.helper_file.as_ref().filter(|_| self.helper.has_thread()) else {
             return Ok(());
         };
         let from = self.zeros_until;
@@ -304,7 +304,7 @@ impl Segments {
             // where there are no zeros yet, which is slower but just as correct.
             self.zeros_until = until;
             let (file, frontier) = (Arc::clone(file), Arc::clone(&self.frontier));
-            self.helper.submit(HelperJob::Zeros { file, from, until, frontier });
+            self.helper.submit(HelperJob::ZeroFill { file, from, until, frontier });
         }
         Ok(())
     }
@@ -312,10 +312,11 @@ impl Segments {
 
 impl RaftLogBackend for Segments {
     fn write(&mut self, records: &[(GroupId, LogRecord)]) -> Result<(), WriteError> {
-        self.make_space(records.iter().map(|(_, record)| record.bytes_max()).sum())?;
+        self.ensure_space(records.iter().map(|(_, record)| record.bytes_max()).sum())?;
         self.put_records(records).map_err(|error| failed(&*self.disk, &self.name(), &error))?;
         self.check_not_deleted()?;
-        if records.iter().any(|(_, record)| matches!(record, LogRecord::PurgeUpTo(_) | LogRecord::Forget)) {
+        if records.iter().any(|(_, record)| matches!(record, LogRecord::PurgeUpTo(_) | LogRecord::DropGroup))
+        {
             self.remove_obsolete();
         }
         self.record_space();
@@ -326,8 +327,8 @@ impl RaftLogBackend for Segments {
         Arc::clone(&self.position.contents.locations) as Arc<dyn EntryReader>
     }
 
-    fn gauges(&self) -> Arc<Gauges> {
-        Arc::clone(&self.gauges)
+    fn metrics(&self) -> Arc<LogMetrics> {
+        Arc::clone(&self.metrics)
     }
 
     fn begin(&mut self) {

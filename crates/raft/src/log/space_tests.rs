@@ -1,5 +1,5 @@
-//! Tests of a full disk, which must be noticed when a segment is made, before a write is accepted that does
-//! not fit. Also tests that the zeros that the helper thread writes never overwrite records.
+//! Tests of a full disk, which must be detected when a segment is created, before a write is accepted that
+//! does not fit. Also tests that the zeros that the helper thread writes never overwrite records.
 #![allow(clippy::unwrap_used)]
 
 use std::io;
@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 use super::*;
 use crate::Leadership;
-use crate::disk::world::{Fault, World};
+use crate::disk::memory_fs::{Fault, MemoryFs};
 use crate::disk::{Disk, DiskFile, RealDisk};
 
 const OWNER: [u8; 24] = [7; 24];
@@ -20,7 +20,7 @@ const OPTIONS: LogOptions = LogOptions { segment_bytes: 16 << 10, sync: true, me
 const LEADER: Leadership = Leadership { term: 0, node: 0 };
 
 fn append(log: &Log, len: usize, acknowledged: &Arc<AtomicUsize>) {
-    let index = log.ends().1.map_or(0, |last| last.index + 1);
+    let index = log.bounds().1.map_or(0, |last| last.index + 1);
     let id = LogId { leader: LEADER, index };
     let entry = LogEntry { id, kind: EntryKind::Normal, payload: Bytes::from(vec![index as u8 + 1; len]) };
     let counter = Arc::clone(acknowledged);
@@ -32,20 +32,20 @@ fn append(log: &Log, len: usize, acknowledged: &Arc<AtomicUsize>) {
 }
 
 #[test]
-fn a_log_that_fails_while_its_disk_is_full_no_longer_reports_a_shortage() {
-    let world = World::default();
-    let (log, mut writer, _) = Log::open(world.disk("log"), OWNER, OPTIONS).unwrap();
-    world.set_capacity(Some(world.used()));
-    while log.shortage().is_none() {
+fn a_fatal_error_clears_the_disk_full_state() {
+    let memory_fs = MemoryFs::default();
+    let (log, mut writer, _) = Log::open(memory_fs.disk("log"), OWNER, OPTIONS).unwrap();
+    memory_fs.set_capacity(Some(memory_fs.used()));
+    while log.disk_full_reason().is_none() {
         append(&log, 500, &Arc::default());
         while writer.step() == WriteProgress::Wrote {}
     }
-    // The writer tries to make the spare file. No write waits for that, so none sees the failure.
-    world.set_capacity(None);
-    world.set_fault(Some(Fault::Sync(0)));
+    // The writer tries to create the spare file. No write waits for that, so none sees the failure.
+    memory_fs.set_capacity(None);
+    memory_fs.set_fault(Some(Fault::Sync(0)));
     writer.write_mark();
     writer.write_mark();
-    assert_eq!(log.shortage(), None, "all writes would be rejected before they reach the log");
+    assert_eq!(log.disk_full_reason(), None, "all writes would be rejected before they reach the log");
     let (sender, outcomes) = channel();
     let callback = FlushCallback::new(move |outcome| sender.send(outcome.is_err()).unwrap());
     log.save_vote(Vote { leader: LEADER, committed: false }, callback).unwrap();
@@ -55,19 +55,19 @@ fn a_log_that_fails_while_its_disk_is_full_no_longer_reports_a_shortage() {
 
 #[test]
 fn a_full_disk_is_detected_before_accepting_writes() {
-    let world = World::default();
-    let (log, mut writer, _) = Log::open(world.disk("log"), OWNER, OPTIONS).unwrap();
+    let memory_fs = MemoryFs::default();
+    let (log, mut writer, _) = Log::open(memory_fs.disk("log"), OWNER, OPTIONS).unwrap();
     let acknowledged = Arc::new(AtomicUsize::new(0));
-    world.set_capacity(Some(world.used()));
+    memory_fs.set_capacity(Some(memory_fs.used()));
     let mut appended = 0;
-    // A caller that checks for a shortage before each write is warned in time.
-    while log.shortage().is_none() {
+    // A caller that checks for a full disk before each write is warned in time.
+    while log.disk_full_reason().is_none() {
         append(&log, 500, &acknowledged);
         appended += 1;
         assert!(appended < 100, "a full disk was not noticed");
         while writer.step() == WriteProgress::Wrote {}
     }
-    assert!(log.shortage().unwrap().contains("no space for the log"), "{:?}", log.shortage());
+    assert!(log.disk_full_reason().unwrap().contains("no space for the log"), "{:?}", log.disk_full_reason());
     assert_eq!(acknowledged.load(Ordering::Relaxed), appended, "accepted writes still fit");
     // Votes are still written.
     let notified = Arc::new(AtomicUsize::new(0));
@@ -80,20 +80,20 @@ fn a_full_disk_is_detected_before_accepting_writes() {
         log.save_vote(Vote { leader: Leadership { term, node: 1 }, committed: false }, callback).unwrap();
         while writer.step() == WriteProgress::Wrote {}
     }
-    assert_eq!(notified.load(Ordering::Relaxed), 19, "votes found no space");
-    assert_eq!(world.writes_rejected(), 0, "something was written that had no space");
+    assert_eq!(notified.load(Ordering::Relaxed), 19, "votes must fit in the reserve");
+    assert_eq!(memory_fs.writes_rejected(), 0, "a write hit the full disk");
     // The log opens again although no space is left.
     drop(writer);
-    let (log, mut writer, repair) = Log::open(world.disk("log"), OWNER, OPTIONS).unwrap();
+    let (log, mut writer, repair) = Log::open(memory_fs.disk("log"), OWNER, OPTIONS).unwrap();
     assert!(repair.is_none(), "{repair:?}");
     assert_eq!(log.read(0..u64::MAX, usize::MAX).unwrap().len(), appended);
-    // The log notices without a new append that there is space again.
+    // The log detects freed space without another append.
     append(&log, 10, &acknowledged);
     while writer.step() == WriteProgress::Wrote {}
-    assert!(log.shortage().is_some(), "there is still no space");
-    world.set_capacity(None);
+    assert!(log.disk_full_reason().is_some(), "there is still no space");
+    memory_fs.set_capacity(None);
     writer.write_mark();
-    assert!(log.shortage().is_none(), "{:?}", log.shortage());
+    assert!(log.disk_full_reason().is_none(), "{:?}", log.disk_full_reason());
     for _ in 0..50 {
         append(&log, 500, &acknowledged);
         while writer.step() == WriteProgress::Wrote {}
@@ -103,17 +103,17 @@ fn a_full_disk_is_detected_before_accepting_writes() {
 
 #[test]
 fn writes_to_a_full_log_wait_in_order() {
-    let world = World::default();
-    let (log, mut writer, _) = Log::open(world.disk("log"), OWNER, OPTIONS).unwrap();
+    let memory_fs = MemoryFs::default();
+    let (log, mut writer, _) = Log::open(memory_fs.disk("log"), OWNER, OPTIONS).unwrap();
     let acknowledged = Arc::new(AtomicUsize::new(0));
-    world.set_capacity(Some(world.used()));
+    memory_fs.set_capacity(Some(memory_fs.used()));
     for _ in 0..60 {
         append(&log, 700, &acknowledged);
         writer.step();
     }
     let before = acknowledged.load(Ordering::Relaxed);
     assert!(before > 10 && before < 60, "{before} of 60 were acknowledged");
-    assert_eq!(world.writes_rejected(), 0, "something was written that had no space");
+    assert_eq!(memory_fs.writes_rejected(), 0, "a write hit the full disk");
     // The vote must not be written before the entries that wait.
     log.save_vote(
         Vote { leader: Leadership { term: 1, node: 1 }, committed: false },
@@ -121,12 +121,13 @@ fn writes_to_a_full_log_wait_in_order() {
     )
     .unwrap();
     assert!(writer.step() == WriteProgress::Idle && acknowledged.load(Ordering::Relaxed) == before);
-    let (held, ..) = Log::open(World::after(world.live()).disk("log"), OWNER, OPTIONS).unwrap();
-    assert_eq!((held.read(0..u64::MAX, usize::MAX).unwrap().len(), held.vote()), (before, None));
-    world.set_capacity(None);
+    let (recovered, ..) =
+        Log::open(MemoryFs::from_image(memory_fs.live()).disk("log"), OWNER, OPTIONS).unwrap();
+    assert_eq!((recovered.read(0..u64::MAX, usize::MAX).unwrap().len(), recovered.vote()), (before, None));
+    memory_fs.set_capacity(None);
     while writer.step() == WriteProgress::Wrote {}
     assert_eq!(acknowledged.load(Ordering::Relaxed), 60);
-    let (after, ..) = Log::open(World::after(world.live()).disk("log"), OWNER, OPTIONS).unwrap();
+    let (after, ..) = Log::open(MemoryFs::from_image(memory_fs.live()).disk("log"), OWNER, OPTIONS).unwrap();
     assert_eq!(after.read(0..u64::MAX, usize::MAX).unwrap(), log.read(0..u64::MAX, usize::MAX).unwrap());
     assert!(after.vote().is_some());
 }
@@ -182,14 +183,14 @@ impl DiskFile for SlowZerosFile {
 #[test]
 fn zero_filling_never_overwrites_records() {
     let directory = tempfile::tempdir().unwrap();
-    let (sender, begun) = channel();
+    let (sender, start) = channel();
     let disk = || Arc::new(SlowZeros(RealDisk::new(directory.path()).unwrap(), sender.clone()));
     let options = LogOptions { segment_bytes: 32 << 20, sync: true, memory_bytes_max: 1_000 };
     let (log, writer, _) = Log::open(disk(), OWNER, options).unwrap();
     let thread = writer.spawn();
     let acknowledged = Arc::new(AtomicUsize::new(0));
     append(&log, 10, &acknowledged);
-    begun.recv().unwrap();
+    start.recv().unwrap();
     // The first of sixteen chunks of zeros is being written. This entry goes where the others would be
     // written.
     append(&log, 3 << 20, &acknowledged);
@@ -197,7 +198,7 @@ fn zero_filling_never_overwrites_records() {
     drop(log);
     thread.join().unwrap();
     // The helper thread ends after its last chunk.
-    while begun.recv_timeout(Duration::from_millis(200)).is_ok() {}
+    while start.recv_timeout(Duration::from_millis(200)).is_ok() {}
     assert_eq!(acknowledged.load(Ordering::Relaxed), 2);
     let (log, ..) = Log::open(disk(), OWNER, options).unwrap();
     assert!(log.read(0..u64::MAX, usize::MAX).unwrap() == written, "zeros were written over an entry");

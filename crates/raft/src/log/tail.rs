@@ -1,6 +1,6 @@
 //! Reads the records of one segment in order, and classifies the bytes after the last valid record.
 
-use super::format::{ALIGN_BYTES, BLOCK_BYTES, HEAD_BYTES, LogRecord, RecordHeader};
+use super::format::{ALIGN_BYTES, BLOCK_BYTES, LogRecord, RECORD_HEADER_BYTES, RecordHeader};
 use super::segment::HEADER_BYTES;
 
 /// Reads records as long as they are valid.
@@ -35,11 +35,11 @@ impl<'a> Scan<'a> {
     /// Returns the next record if it is valid and has the expected sequence number.
     pub(super) fn next_record(&mut self) -> Option<(RecordHeader, LogRecord)> {
         let rest = self.bytes.get(self.offset..)?;
-        let head = RecordHeader::read(rest, self.seed).filter(|head| head.sequence == self.sequence)?;
-        let record = head.read_body(rest, self.seed)?;
-        self.offset += head.extent();
+        let header = RecordHeader::read(rest, self.seed).filter(|header| header.sequence == self.sequence)?;
+        let record = header.read_body(rest, self.seed)?;
+        self.offset += header.extent();
         self.sequence += 1;
-        Some((head, record))
+        Some((header, record))
     }
 
     /// Decides what follows the last valid record. Returns 0 if there is nothing. Returns the number of bytes
@@ -48,36 +48,34 @@ impl<'a> Scan<'a> {
         let rest = self.bytes.get(self.offset..).unwrap_or_default();
         let Some(last) = rest.iter().rposition(|byte| *byte != 0) else { return Ok(0) };
         let dirty = last + 1;
-        let due = self.sequence;
-        if let Some((at, head)) = self.record_of_a_later_batch(&rest[..dirty]) {
+        let expected = self.sequence;
+        if let Some((at, header)) = self.find_later_batch(&rest[..dirty]) {
             return Err(format!(
-                "record {due} cannot be read, but record {} of a later flush follows {at} bytes after it",
-                head.sequence
+                "record {expected} cannot be read, but record {} of a later flush follows {at} bytes after it",
+                header.sequence
             ));
         }
-        let is_head_empty = rest.iter().take(HEAD_BYTES).all(|byte| *byte == 0);
+        let is_header_empty = rest.iter().take(RECORD_HEADER_BYTES).all(|byte| *byte == 0);
         let extent = match RecordHeader::read(rest, self.seed) {
-            Some(head) if head.sequence != due => {
-                return Err(format!("found record {}, expected {due}", head.sequence));
+            Some(header) if header.sequence != expected => {
+                return Err(format!("found record {}, expected {expected}", header.sequence));
             }
-            Some(head) if !head.has_known_version() => {
+            Some(header) if !header.has_known_version() => {
                 return Err(format!(
-                    "record {due} has format version {}: a newer release wrote it",
-                    head.version
+                    "record {expected} has format version {}: a newer release wrote it",
+                    header.version
                 ));
             }
-            Some(head) => head.extent(),
-            None if is_head_empty => return Ok(dirty),
+            Some(header) => header.extent(),
+            None if is_header_empty => return Ok(dirty),
             // No record is shorter than a header and its padding.
-            None => HEAD_BYTES + ALIGN_BYTES,
+            None => RECORD_HEADER_BYTES + ALIGN_BYTES,
         };
         let is_end_missing = dirty < extent || rest.len() < extent;
         if is_end_missing || self.has_empty_block(extent) {
             return Ok(dirty);
         }
-        Err(format!(
-            "record {due} has the wrong checksum, and no block of it is missing: its bytes have changed"
-        ))
+        Err(format!("record {expected} has the wrong checksum and is not a torn write"))
     }
 
     /// Returns whether the next `extent` bytes contain a block of zeros. The first and the last block count
@@ -97,10 +95,10 @@ impl<'a> Scan<'a> {
     /// Looks for a record whose batch begins after the record that cannot be read. If there is one, the
     /// unreadable record had already been flushed, because a batch begins only after the flush of the one
     /// before.
-    fn record_of_a_later_batch(&self, rest: &[u8]) -> Option<(usize, RecordHeader)> {
-        (ALIGN_BYTES..rest.len().saturating_sub(HEAD_BYTES)).step_by(ALIGN_BYTES).find_map(|at| {
-            let head = RecordHeader::read(&rest[at..], self.seed)?;
-            (head.batch_first > self.sequence).then_some((at, head))
+    fn find_later_batch(&self, rest: &[u8]) -> Option<(usize, RecordHeader)> {
+        (ALIGN_BYTES..rest.len().saturating_sub(RECORD_HEADER_BYTES)).step_by(ALIGN_BYTES).find_map(|at| {
+            let header = RecordHeader::read(&rest[at..], self.seed)?;
+            (header.batch_first > self.sequence).then_some((at, header))
         })
     }
 }

@@ -3,7 +3,7 @@
 //! The handshake proves that the sender knows a cluster secret, but the sender may not be a member yet, may
 //! have been removed, or may be faulty. A request is therefore accepted only if:
 //!
-//! - the vote in it is the sender's own vote, with a term that an honest node can have reached,
+//! - the vote in it is the sender's own vote, with a term that a correct node can have reached,
 //! - no log id in it belongs to a later leader than that vote, and its entries are consecutive,
 //! - the sender is a member, or can be one as far as this node knows.
 //!
@@ -13,7 +13,7 @@
 //! its log is ahead of the local log, which is never true of a node that was not added. A sole voter knows
 //! all members, because none can be added without it.
 //!
-//! A node that waits to be added knows no members. It accepts entries and snapshots, but it does not vote. The same
+//! A node waiting to be added knows no members. It accepts entries and snapshots, but it does not vote. The same
 //! holds for a replica that replaces a deleted one, until it has caught up ([`crate::replicas::tombstone`]).
 
 use openraft::async_runtime::WatchReceiver;
@@ -39,7 +39,7 @@ impl<T: Runtime> MemberState<T> {
             _ if self.is_behind_tombstone() => SenderStatus::Unknown,
             sender => sender,
         };
-        check_sender(from, sender, &request, || self.log.ends().1)?;
+        check_sender(from, sender, &request, || self.log.bounds().1)?;
         let term = || match sender {
             // A new node has seen no term yet, and the cluster may be in any.
             SenderStatus::Unknown => Term::MAX / 2,
@@ -59,17 +59,19 @@ fn check_sender(
 ) -> Result<(), String> {
     let is_allowed = match (sender, request) {
         // A leader sends this before it adds a node.
-        (_, Request::Space) | (SenderStatus::Member, _) => true,
+        (_, Request::DiskSpace) | (SenderStatus::Member, _) => true,
         // A node that was removed asks this before it deletes its replica.
         (_, Request::Members { .. }) => true,
-        (SenderStatus::Unknown | SenderStatus::Later, Request::Append { .. } | Request::SnapshotChunk(_)) => {
-            true
-        }
-        (SenderStatus::Later, Request::Vote { last: other, .. } | Request::PreVote { last: other, .. }) => {
-            *other > last()
-        }
-        (SenderStatus::Later, Request::Transfer { .. }) => true,
-        (SenderStatus::NonMember | SenderStatus::Unknown | SenderStatus::Later, _) => false,
+        (
+            SenderStatus::Unknown | SenderStatus::MaybeMember,
+            Request::Append { .. } | Request::SnapshotChunk(_),
+        ) => true,
+        (
+            SenderStatus::MaybeMember,
+            Request::Vote { last: other, .. } | Request::PreVote { last: other, .. },
+        ) => *other > last(),
+        (SenderStatus::MaybeMember, Request::Transfer { .. }) => true,
+        (SenderStatus::NonMember | SenderStatus::Unknown | SenderStatus::MaybeMember, _) => false,
     };
     if is_allowed { Ok(()) } else { Err(format!("node {from} is not a known member")) }
 }
@@ -94,15 +96,15 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
         Request::Transfer { from, last, .. } => (from, *last),
         Request::SnapshotChunk(chunk) => (&chunk.vote, None),
         Request::ReadIndex
-        | Request::Space
-        | Request::Moved { .. }
-        | Request::Beat { .. }
+        | Request::DiskSpace
+        | Request::UpdateAddress { .. }
+        | Request::Heartbeat { .. }
         | Request::Report
         | Request::Crashing
         | Request::Members { .. }
         | Request::Fingerprint { .. }
         | Request::Applied { .. }
-        | Request::Silence { .. } => {
+        | Request::LeaderTimeout { .. } => {
             return Ok(());
         }
     };
@@ -110,7 +112,7 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
     if leader.node != from {
         return Err(format!("node {from} sent a vote of node {}", leader.node));
     }
-    // The current term is only needed if the vote is so high that it could be too high.
+    // The current term is only read if the vote could exceed the limit.
     if leader.term > TERMS_AHEAD_MAX && leader.term > term().saturating_add(TERMS_AHEAD_MAX) {
         return Err(format!("term {} is too far ahead of this node's term", leader.term));
     }
@@ -142,46 +144,46 @@ mod tests {
     fn append(vote: Vote, previous: Option<LogId>, ids: &[LogId]) -> Request {
         let entry = |id: &LogId| LogEntry { id: *id, kind: EntryKind::Blank, payload: Bytes::new() };
         let entries = ids.iter().map(entry).collect();
-        Request::Append { vote, previous, committed: None, entries, wants_promise: false }
+        Request::Append { vote, previous, committed: None, entries, requests_promise: false }
     }
 
     #[test]
     fn only_members_and_possible_members_are_admitted() {
-        let ask = |last| Request::Vote { vote: vote(3, 4), last, transfer: false };
+        let vote_request = |last| Request::Vote { vote: vote(3, 4), last, transfer: false };
         let chunk =
             SnapshotChunk { vote: vote(3, 4), name: String::new(), offset: 0, total: 0, data: Bytes::new() };
         let requests = [
             append(vote(3, 4), None, &[]),
             Request::SnapshotChunk(chunk),
-            ask(Some(id(2, 10))),
-            ask(Some(id(2, 9))),
-            ask(None),
+            vote_request(Some(id(2, 10))),
+            vote_request(Some(id(2, 9))),
+            vote_request(None),
             Request::ReadIndex,
-            Request::Space,
+            Request::DiskSpace,
         ];
         for (sender, expected) in [
             (SenderStatus::Member, [true, true, true, true, true, true, true]),
-            (SenderStatus::Later, [true, true, true, false, false, false, true]),
+            (SenderStatus::MaybeMember, [true, true, true, false, false, false, true]),
             (SenderStatus::Unknown, [true, true, false, false, false, false, true]),
             (SenderStatus::NonMember, [false, false, false, false, false, false, true]),
         ] {
-            let heard = requests
+            let admitted = requests
                 .each_ref()
                 .map(|request| check_sender(4, sender, request, || Some(id(2, 9))).is_ok());
-            assert_eq!(heard, expected, "{sender:?}");
+            assert_eq!(admitted, expected, "{sender:?}");
         }
     }
 
     #[test]
     fn a_vote_must_belong_to_the_sender_and_have_a_plausible_term() {
-        let ask = |vote, last| Request::Vote { vote, last, transfer: true };
+        let vote_request = |vote, last| Request::Vote { vote, last, transfer: true };
         let far = 7 + TERMS_AHEAD_MAX;
-        for (request, why) in [
-            (ask(vote(far, 2), Some(id(9, 1))), ""),
-            (ask(vote(far + 1, 2), None), "too far ahead"),
-            (ask(vote(Term::MAX, 2), None), "too far ahead"),
-            (ask(vote(8, 3), None), "node 2 sent a vote of node 3"),
-            (ask(vote(8, 2), Some(id(9, 1))), "a later leader"),
+        for (request, reason) in [
+            (vote_request(vote(far, 2), Some(id(9, 1))), ""),
+            (vote_request(vote(far + 1, 2), None), "too far ahead"),
+            (vote_request(vote(Term::MAX, 2), None), "too far ahead"),
+            (vote_request(vote(8, 3), None), "node 2 sent a vote of node 3"),
+            (vote_request(vote(8, 2), Some(id(9, 1))), "a later leader"),
             (append(vote(8, 2), None, &[id(1, 0), id(1, 1), id(8, 2)]), ""),
             (append(vote(8, 2), Some(id(2, 6)), &[id(2, 7)]), ""),
             (append(vote(8, 2), Some(id(2, 6)), &[id(2, 8)]), "not consecutive"),
@@ -191,7 +193,7 @@ mod tests {
         ] {
             let failure = check_vote(2, &request, || 7).err().unwrap_or_default();
             assert!(
-                if why.is_empty() { failure.is_empty() } else { failure.contains(why) },
+                if reason.is_empty() { failure.is_empty() } else { failure.contains(reason) },
                 "{request:?}: {failure}"
             );
         }

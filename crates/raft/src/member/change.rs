@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 use crate::{MemberId, NodeAddress};
 
-/// One step of a membership change. `Remove` is final: the id cannot be added again.
+/// One step of a membership change. `Remove` is permanent: the id cannot be added again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     /// Adds a node as a learner. The node must be running and waiting to be added.
@@ -54,12 +54,12 @@ impl fmt::Display for Change {
 pub enum ChangeError {
     #[error("this node is not the leader")]
     NotLeader { leader: Option<MemberId> },
-    /// Nothing was changed. The message gives the reason and what to do.
+    /// Nothing was changed. The message gives the reason and the remedy.
     #[error("{0}")]
     Rejected(String),
     /// Nothing was changed. The same step may succeed on retry.
     #[error("{0}")]
-    NotNow(String),
+    Retryable(String),
     /// The outcome is unknown. The caller should retry.
     #[error("{0}")]
     Unknown(String),

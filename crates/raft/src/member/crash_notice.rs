@@ -15,7 +15,7 @@ use crate::runtime::Runtime;
 const NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl<T: Runtime> MemberState<T> {
-    /// Tells all other members that this process is crashing, and waits for their responses, so that they
+    /// Notifies all other members that this process is crashing, and waits for their responses, so that they
     /// know before its connections close.
     pub(crate) async fn announce_crash(&self) {
         let notify = |node| self.call(node, Channel::Heartbeat, &Request::Crashing, NOTICE_TIMEOUT);
@@ -25,11 +25,11 @@ impl<T: Runtime> MemberState<T> {
     /// Handles [`Request::Crashing`].
     pub(crate) fn record_crash(&self, node: MemberId) -> Response {
         tracing::error!("node {node} is crashing; the statements that were forwarded to it are not retried");
-        self.heartbeats.silence.crashed_at.lock().insert(node, T::now());
+        self.heartbeats.failure_detector.crashed_at.lock().insert(node, T::now());
         Response::CrashRecorded
     }
 
     pub(crate) fn has_crashed_since(&self, node: MemberId, since: Instant) -> bool {
-        self.heartbeats.silence.crashed_at.lock().get(&node).is_some_and(|at| *at >= since)
+        self.heartbeats.failure_detector.crashed_at.lock().get(&node).is_some_and(|at| *at >= since)
     }
 }

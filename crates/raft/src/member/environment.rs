@@ -19,7 +19,7 @@ use crate::messages::reports::Reporter;
 use crate::network::Transport;
 use crate::replica_records::RecordFile;
 use crate::runtime::Runtime;
-use crate::starting::StartProgress;
+use crate::startup::StartupProgress;
 use crate::types::InitialMembers;
 use crate::{LogStore, NodeConfig};
 
@@ -37,7 +37,7 @@ pub struct MemberEnvironment {
     pub(crate) heartbeats: Arc<CoalescedHeartbeats>,
     pub(crate) promises: Arc<PromiseRecord>,
     /// Tracks the member's startup progress.
-    pub(crate) starting: Arc<StartProgress>,
+    pub(crate) startup: Arc<StartupProgress>,
     /// The durable state of the node's replicas.
     pub(crate) records: RecordFile,
     pub(crate) reporter: Reporter,
@@ -62,7 +62,7 @@ impl MemberEnvironment {
             snapshot_chunk_bytes: SNAPSHOT_CHUNK_BYTES,
             heartbeats: Arc::default(),
             promises: Arc::default(),
-            starting: Arc::default(),
+            startup: Arc::default(),
             records: RecordFile::in_memory(),
             reporter: Arc::default(),
             initial_members: None,
@@ -75,15 +75,15 @@ impl MemberEnvironment {
     ///
     /// # Errors
     /// When the disks belong to another node, or are corrupt.
-    pub fn own<T: Runtime>(
+    pub fn open<T: Runtime>(
         disks: Disks,
         transport: Arc<dyn Transport>,
         config: &NodeConfig,
         incarnation: u64,
     ) -> io::Result<Self> {
         let identity = Identity::load_or_create(&disks, config, incarnation)?;
-        let met = KnownPeers::load(Some(Arc::clone(&disks.root)))?;
-        let cluster_membership = Arc::new(ClusterMembership::new(identity, Arc::new(met)));
+        let known_peers = KnownPeers::load(Some(Arc::clone(&disks.root)))?;
+        let cluster_membership = Arc::new(ClusterMembership::new(identity, Arc::new(known_peers)));
         let records = RecordFile::load(&disks)?;
         let log = open_log::<T>(&disks, &cluster_membership, config)?;
         let promises = Arc::new(PromiseRecord::load(disks.root)?);
@@ -97,30 +97,29 @@ impl MemberEnvironment {
     /// Creates the environment of another group on the same node. `is_initial_member` indicates whether this
     /// node is one of its initial members.
     #[must_use]
-    pub fn of_group(&self, snapshots: Option<Arc<dyn Disk>>, is_initial_member: bool) -> Self {
-        let cluster_membership = Arc::new(self.cluster_membership.of_group(is_initial_member));
+    pub fn for_group(&self, snapshots: Option<Arc<dyn Disk>>, is_initial_member: bool) -> Self {
+        let cluster_membership = Arc::new(self.cluster_membership.for_group(is_initial_member));
         let transport = Arc::clone(&self.transport);
         MemberEnvironment {
             heartbeats: Arc::clone(&self.heartbeats),
             promises: Arc::clone(&self.promises),
-            starting: Arc::clone(&self.starting),
+            startup: Arc::clone(&self.startup),
             snapshot_chunk_bytes: self.snapshot_chunk_bytes,
             ..Self::new(self.log.clone(), snapshots, cluster_membership, transport)
         }
     }
 
-    /// Returns the cluster id and the node id in the form in which the log's segments on these disks contain
-    /// them.
+    /// Returns the cluster id and node id as stored in segment headers.
     ///
     /// # Errors
     /// When the disks belong to another node, or are corrupt.
-    pub fn owner_on(disks: &Disks, config: &NodeConfig) -> io::Result<[u8; 24]> {
+    pub fn log_owner(disks: &Disks, config: &NodeConfig) -> io::Result<[u8; 24]> {
         Ok(Identity::load_or_create(disks, config, 1)?.owner())
     }
 
     /// Sets the size of the chunks in which snapshots are sent.
     #[must_use]
-    pub fn with_snapshot_chunks(mut self, bytes: usize) -> Self {
+    pub fn with_snapshot_chunk_bytes(mut self, bytes: usize) -> Self {
         self.snapshot_chunk_bytes = bytes.max(1);
         self
     }
@@ -136,7 +135,7 @@ pub(crate) fn open_log<T: Runtime>(
     config: &NodeConfig,
 ) -> io::Result<NodeLog> {
     let (owner, cluster_membership) = (cluster_membership.identity().owner(), Arc::clone(cluster_membership));
-    let is_alone = move || cluster_membership.others().is_empty();
+    let is_standalone = move || cluster_membership.others().is_empty();
     let options = LogOptions {
         segment_bytes: config.segment_bytes,
         sync: config.sync,
@@ -156,8 +155,8 @@ pub(crate) fn open_log<T: Runtime>(
         }
         if config.log_store == LogStore::RocksDb {
             let (recovered, backend) = open_rocks(&path, owner, options)?;
-            let (log, writer) = NodeLog::over(recovered, backend, options.memory_bytes_max);
-            T::run_writer(writer, is_alone);
+            let (log, writer) = NodeLog::with_backend(recovered, backend, options.memory_bytes_max);
+            T::run_writer(writer, is_standalone);
             return Ok(log);
         }
     }
@@ -171,7 +170,7 @@ pub(crate) fn open_log<T: Runtime>(
             repair.offset
         );
     }
-    T::run_writer(writer, is_alone);
+    T::run_writer(writer, is_standalone);
     Ok(log)
 }
 

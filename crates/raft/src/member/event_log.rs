@@ -10,7 +10,7 @@ use crate::{MemberId, MembershipState, NodeAddress};
 
 /// How long a cluster may be without a leader before a warning is logged. An election takes much less, so a
 /// longer time means that no majority is reachable.
-const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
+const LEADERLESS_WARNING_DELAY: Duration = Duration::from_secs(2);
 
 /// What was last reported.
 #[derive(Default)]
@@ -42,10 +42,10 @@ impl EventLog {
     ) {
         let Some(leader) = leader else {
             let since = *self.leaderless_since.get_or_insert_with(T::now);
-            // A node that waits to be added or was removed usually knows no leader, which is not an error.
-            let is_bad = T::now() - since >= ELECTION_TIMEOUT
+            // A node waiting to be added or was removed usually knows no leader, which is not an error.
+            let should_warn = T::now() - since >= LEADERLESS_WARNING_DELAY
                 && inner.cluster_membership.membership_state() == MembershipState::Member;
-            if is_bad && !self.is_leaderless_logged {
+            if should_warn && !self.is_leaderless_logged {
                 self.is_leaderless_logged = true;
                 inner.watched.elections.record(since, current.current_term, None, inner.id);
                 tracing::warn!(
@@ -75,10 +75,10 @@ fn format_members<'a>(
 ) -> String {
     let mut text = String::new();
     for (id, address) in members {
-        let lead = if text.is_empty() { "members: " } else { ", " };
-        let note = if voters.contains(&id) { "" } else { ", non-voting" };
+        let prefix = if text.is_empty() { "members: " } else { ", " };
+        let suffix = if voters.contains(&id) { "" } else { ", non-voting" };
         // Writing to a string does not fail.
-        let _ = write!(text, "{lead}node {id} (peer {}{note})", address.peer);
+        let _ = write!(text, "{prefix}node {id} (peer {}{suffix})", address.peer);
     }
     text
 }

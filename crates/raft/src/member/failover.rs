@@ -31,18 +31,18 @@ use crate::runtime::Runtime;
 use crate::{Leadership, MemberId, Reason};
 
 /// Timeout for querying the other voters' last log ids.
-const ASK_TIMEOUT: Duration = Duration::from_millis(30);
+const PRE_VOTE_TIMEOUT: Duration = Duration::from_millis(30);
 
 impl<T: Runtime> Member<T> {
     /// Handles the exit of a peer's process. If the peer was the leader and no other voter is more up to
     /// date, this node takes over. A false positive costs only an election.
-    pub async fn peer_is_gone(&self, peer: MemberId) {
+    pub async fn on_peer_exit(&self, peer: MemberId) {
         let inner = &self.inner;
-        if self.current_leader() != Some(peer) || !inner.leases.promises.wait_for_silence::<T>().await {
+        if self.current_leader() != Some(peer) || !inner.leases.promises.wait_for_expiry::<T>().await {
             return;
         }
         let Some(flushed) = inner.raft.watch_log_progress().get() else { return };
-        let own = (inner.log.ends().1, inner.id);
+        let local = (inner.log.bounds().1, inner.id);
         let members = self.status().members;
         if !members.iter().any(|member| member.voter && member.id == inner.id) {
             return;
@@ -55,33 +55,33 @@ impl<T: Runtime> Member<T> {
         // A pre-vote has no side effects, and its response contains the peer's last log id.
         let term = self.status().term + 1;
         let vote = Vote { leader: Leadership { term, node: inner.id }, committed: false };
-        let question = Request::PreVote { vote, last: own.0, transfer: true };
-        let asked = voters.iter().map(|voter| {
-            let call = inner.call(*voter, Channel::Heartbeat, &question, ASK_TIMEOUT);
+        let request = Request::PreVote { vote, last: local.0, transfer: true };
+        let calls = voters.iter().map(|voter| {
+            let call = inner.call(*voter, Channel::Heartbeat, &request, PRE_VOTE_TIMEOUT);
             async move { (*voter, call.await.ok().and_then(|reply| Response::decode(reply).ok())) }
         });
-        let responses = futures_util::future::join_all(asked).await;
+        let responses = futures_util::future::join_all(calls).await;
         let is_behind = responses.iter().any(|(voter, reply)| match reply {
-            Some(Response::Vote { last, .. }) => (*last, *voter) > own,
+            Some(Response::Vote { last, .. }) => (*last, *voter) > local,
             _ => false,
         });
         if is_behind || self.current_leader() != Some(peer) {
             return;
         }
         tracing::info!("the leader process on node {peer} exited: starting an election");
-        inner.take_over(flushed, Reason::ProcessEnded).await;
+        inner.campaign(flushed, Reason::LeaderExited).await;
     }
 }
 
 impl<T: Runtime> MemberState<T> {
     /// Starts an election as if the leader had transferred leadership to this node. Nothing happens if this
     /// node has accepted another vote since `flushed`.
-    pub(crate) async fn take_over(&self, flushed: FlushPoint<Cfg<T>>, reason: Reason) {
+    pub(crate) async fn campaign(&self, flushed: FlushPoint<Cfg<T>>, reason: Reason) {
         if self.is_behind_tombstone() {
             return;
         }
         self.wake();
-        self.watched.elections.stand(reason);
+        self.watched.elections.record_campaign(reason);
         let request = TransferLeaderRequest::new(flushed.vote, self.id, flushed.last_log_id);
         match self.raft.handle_transfer_leader(request).await {
             Ok(Ok(())) => {}
@@ -94,7 +94,7 @@ impl<T: Runtime> MemberState<T> {
 
 /// Checks several times, for up to 40 milliseconds, whether the process of a peer has ended. `is_connection_refused`
 /// indicates whether the peer's address refuses connections.
-pub(crate) async fn is_gone<T: Runtime, F: Future<Output = bool>>(
+pub(crate) async fn has_exited<T: Runtime, F: Future<Output = bool>>(
     is_connection_refused: impl Fn() -> F,
 ) -> bool {
     // The kernel closes the sockets of a process sequentially, so the address may still accept connections at

@@ -16,7 +16,7 @@ use openraft::{AsyncRuntime, Instant as _, ServerState};
 use super::state::{MemberState, Metrics, metrics};
 use super::status;
 use crate::consensus::types::Cfg;
-use crate::limits::HANDOVER_LAG_ENTRIES_MAX;
+use crate::limits::TRANSFER_LAG_ENTRIES_MAX;
 use crate::messages::{Request, Response};
 use crate::network::Channel;
 use crate::runtime::Runtime;
@@ -32,10 +32,10 @@ impl<T: Runtime> MemberState<T> {
         to: Option<MemberId>,
         timeout: Duration,
     ) -> Result<MemberId, ReadError> {
-        T::Rt::timeout(timeout, self.hand_over(to)).await.unwrap_or(Err(ReadError::Timeout))
+        T::Rt::timeout(timeout, self.run_transfer(to)).await.unwrap_or(Err(ReadError::Timeout))
     }
 
-    async fn hand_over(&self, to: Option<MemberId>) -> Result<MemberId, ReadError> {
+    async fn run_transfer(&self, to: Option<MemberId>) -> Result<MemberId, ReadError> {
         self.prepare_to_write().await;
         let mut changes = self.raft.metrics();
         if metrics(self).state != ServerState::Leader {
@@ -43,20 +43,20 @@ impl<T: Runtime> MemberState<T> {
         }
         let fatal = |error: &dyn std::fmt::Display| ReadError::Fatal(error.to_string());
         // The leadership that was already transferred.
-        let mut given = None;
+        let mut transferred = None;
         loop {
-            let now = metrics(self);
-            if let Some(leader) = now.current_leader.filter(|leader| *leader != self.id) {
+            let current = metrics(self);
+            if let Some(leader) = current.current_leader.filter(|leader| *leader != self.id) {
                 return Ok(leader);
             }
-            if now.state == ServerState::Leader && given != Some(now.vote) {
-                if !others(self.id, &now).any(|id| to.is_none_or(|to| to == id)) {
+            if current.state == ServerState::Leader && transferred != Some(current.vote) {
+                if !other_voters(self.id, &current).any(|id| to.is_none_or(|to| to == id)) {
                     return Err(ReadError::NoLeader);
                 }
-                if let Some(successor) = self.successor(&now, to)
-                    && self.start_transfer(successor).await.map_err(|error| fatal(&error))?
+                if let Some(transferee) = self.pick_transferee(&current, to)
+                    && self.start_transfer(transferee).await.map_err(|error| fatal(&error))?
                 {
-                    given = Some(now.vote);
+                    transferred = Some(current.vote);
                 }
             }
             if let Ok(Err(error)) = T::Rt::timeout(POLL_INTERVAL, changes.changed()).await {
@@ -69,30 +69,31 @@ impl<T: Runtime> MemberState<T> {
     ///
     /// A sole voter that transferred leadership to a learner would reject writes forever, because no node
     /// would start an election.
-    async fn start_transfer(&self, successor: MemberId) -> Result<bool, Fatal<Cfg<T>>> {
+    async fn start_transfer(&self, transferee: MemberId) -> Result<bool, Fatal<Cfg<T>>> {
         let Ok(_voters) = self.watched.voters_lock.try_lock() else { return Ok(false) };
-        let votes = self.raft.with_raft_state(move |state| {
-            state.membership_state.effective().voter_ids().any(|id| id == successor)
+        let is_voter = self.raft.with_raft_state(move |state| {
+            state.membership_state.effective().voter_ids().any(|id| id == transferee)
         });
-        if !votes.await? {
+        if !is_voter.await? {
             return Ok(false);
         }
-        self.stay_awake_for_handover();
-        self.raft.trigger().transfer_leader(successor).await.map(|()| true)
+        self.stay_awake_for_transfer();
+        self.raft.trigger().transfer_leader(transferee).await.map(|()| true)
     }
 
     /// Returns the most up-to-date of the voters that could lead immediately.
-    fn successor(&self, now: &Metrics<T>, to: Option<MemberId>) -> Option<MemberId> {
-        let last = now.last_log_index.unwrap_or(0);
-        let fresh = Duration::from_millis(3 * self.config.heartbeat_interval_ms);
-        let (replication, responses) = (now.replication.as_ref()?, now.heartbeat.as_ref()?);
-        let able = others(self.id, now).filter(|id| to.is_none_or(|to| to == *id)).filter_map(|id| {
-            let matched = replication.get(&id)?.as_ref()?.index();
-            let responded = responses.get(&id)?.as_ref()?.elapsed();
-            (responded <= fresh && last.saturating_sub(matched) <= HANDOVER_LAG_ENTRIES_MAX)
-                .then_some((matched, id))
-        });
-        able.max().map(|(_, id)| id)
+    fn pick_transferee(&self, current: &Metrics<T>, to: Option<MemberId>) -> Option<MemberId> {
+        let last = current.last_log_index.unwrap_or(0);
+        let contact_age_max = Duration::from_millis(3 * self.config.heartbeat_interval_ms);
+        let (replication, responses) = (current.replication.as_ref()?, current.heartbeat.as_ref()?);
+        let eligible =
+            other_voters(self.id, current).filter(|id| to.is_none_or(|to| to == *id)).filter_map(|id| {
+                let matched = replication.get(&id)?.as_ref()?.index();
+                let responded = responses.get(&id)?.as_ref()?.elapsed();
+                (responded <= contact_age_max && last.saturating_sub(matched) <= TRANSFER_LAG_ENTRIES_MAX)
+                    .then_some((matched, id))
+            });
+        eligible.max().map(|(_, id)| id)
     }
 
     /// Transfers leadership to a voter that has every entry and whose disk has space, if there is one.
@@ -100,8 +101,8 @@ impl<T: Runtime> MemberState<T> {
         let status = status::collect(self);
         let ttl = Duration::from_millis(self.config.election_timeout_ms_max);
         for member in status.members.iter().filter(|member| member.voter && member.lag_entries == Some(0)) {
-            let asked = self.call(member.id, Channel::Heartbeat, &Request::Space, ttl).await;
-            if !matches!(asked.map(Response::decode), Ok(Ok(Response::Space { has_space: true }))) {
+            let response = self.call(member.id, Channel::Heartbeat, &Request::DiskSpace, ttl).await;
+            if !matches!(response.map(Response::decode), Ok(Ok(Response::DiskSpace { has_space: true }))) {
                 continue;
             }
             match self.start_transfer(member.id).await {
@@ -117,6 +118,6 @@ impl<T: Runtime> MemberState<T> {
 }
 
 /// Returns all voters except `me`.
-fn others<T: Runtime>(me: MemberId, now: &Metrics<T>) -> impl Iterator<Item = MemberId> {
-    now.membership_config.membership().voter_ids().filter(move |id| *id != me)
+fn other_voters<T: Runtime>(me: MemberId, current: &Metrics<T>) -> impl Iterator<Item = MemberId> {
+    current.membership_config.membership().voter_ids().filter(move |id| *id != me)
 }

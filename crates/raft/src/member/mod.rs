@@ -2,7 +2,7 @@
 //! transport.
 //!
 //! [`Member::open`] recovers the log, loads the newest snapshot and starts openraft on both.
-//! [`Member::form_cluster`] then starts a new cluster or continues in the old one. One task passes proposals
+//! [`Member::form_cluster`] then starts a new cluster or resumes the existing one. One task passes proposals
 //! to openraft in the order in which they were made. The watcher ([`crate::member::watcher`]) turns
 //! openraft's metrics into watch channels: who leads, whether a writer may open, and whether the node has
 //! failed.
@@ -53,7 +53,7 @@ use self::failure_detector::watch_leaders;
 use self::quiescence::{Quiescence, QuiescentMember, watch_nodes};
 use self::state::{MemberState, QueuedProposal, Watched, metrics};
 use crate::consensus::apply::Machine;
-use crate::consensus::first_state::first_state;
+use crate::consensus::initial_state::initial_state;
 use crate::consensus::network::Network;
 use crate::consensus::serve::Server;
 use crate::consensus::snapshots::SnapshotStore;
@@ -67,7 +67,7 @@ use crate::log::Log;
 use crate::messages::{Request, Response};
 use crate::network::GroupHandler;
 use crate::runtime::Runtime;
-use crate::starting::StartStep;
+use crate::startup::StartupStep;
 use crate::types::MemberRecord;
 use crate::{
     Applied, Election, GroupId, Leadership, LogIndex, MemberId, NodeAddress, NodeConfig, ProposeError,
@@ -98,7 +98,7 @@ impl<T: Runtime> Member<T> {
         environment: MemberEnvironment,
     ) -> io::Result<Self> {
         let log = environment.log.group(group)?;
-        let opened = Self::open_on(log.clone(), config, group, machine, environment).await;
+        let opened = Self::open_with_log(log.clone(), config, group, machine, environment).await;
         if opened.is_err() {
             // The group can then be reopened, or deleted.
             close_log::<T>(&log).await;
@@ -106,7 +106,7 @@ impl<T: Runtime> Member<T> {
         opened
     }
 
-    async fn open_on(
+    async fn open_with_log(
         log: Log,
         config: NodeConfig,
         group: GroupId,
@@ -118,10 +118,10 @@ impl<T: Runtime> Member<T> {
             Some(disk) => Some(SnapshotStore::open(disk, cluster)?),
             None => None,
         };
-        let starting = Arc::clone(&environment.starting);
-        starting.begin(StartStep::ReadsSnapshot, snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes));
+        let startup = Arc::clone(&environment.startup);
+        startup.begin(StartupStep::ReadSnapshot, snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes));
         machine.set_recovering(true);
-        let machine = first_state::<T>(machine, snapshots.as_ref(), &log, &config, group).await?;
+        let machine = initial_state::<T>(machine, snapshots.as_ref(), &log, &config, group).await?;
         let mut settings = crate::consensus::config::build(&config).map_err(io::Error::other)?;
         // The watcher allows elections when the log has passed the tombstone.
         settings.enable_elect = environment.removed_by.is_none();
@@ -138,17 +138,17 @@ impl<T: Runtime> Member<T> {
             snapshots.clone(),
             Arc::clone(&watched.applied),
             Arc::clone(&environment.cluster_membership),
-            Arc::clone(&starting),
+            Arc::clone(&startup),
             Arc::clone(&traces),
         )?;
         // A node can survive the loss of any group except the system group.
         machine.panicked = (group != GroupId::SYSTEM).then(|| Arc::clone(&watched.panicked));
         let committed = log.committed().map_or(0, |id| id.index);
-        starting.begin(StartStep::AppliesLog, committed.saturating_sub(*watched.applied.borrow()));
+        startup.begin(StartupStep::ReplayLog, committed.saturating_sub(*watched.applied.borrow()));
         // Without a response for this long, a follower would start an election.
-        let bound_for_ms = if config.leases_allowed { config.election_timeout_ms_min } else { 0 };
-        let bound_for = Duration::from_millis(bound_for_ms);
-        let leases = Leases::new::<T>(config.node_id, bound_for, &log, environment.promises);
+        let promise_ms = if config.leases_allowed { config.election_timeout_ms_min } else { 0 };
+        let promise_duration = Duration::from_millis(promise_ms);
+        let leases = Leases::new::<T>(config.node_id, promise_duration, &log, environment.promises);
         let shared_machine = machine.inner.clone();
         let timer =
             Arc::new(ElectionTimer::new(&config, Arc::clone(&environment.heartbeats.stalls), T::now()));
@@ -183,12 +183,12 @@ impl<T: Runtime> Member<T> {
         environment
             .cluster_membership
             .record_known(raft.metrics().borrow_watched().membership_config.membership());
-        let members = reconfiguration::addresses_of(&raft.metrics().borrow_watched());
+        let members = reconfiguration::member_addresses(&raft.metrics().borrow_watched());
         if !members.is_empty() {
-            environment.transport.keep(group, &members);
+            environment.transport.set_members(group, &members);
         }
         let (proposals, queued) = mpsc::channel(PROPOSALS_QUEUED_MAX);
-        let (changes, asked) = mpsc::channel(1);
+        let (changes, change_requests) = mpsc::channel(1);
         let inner = Arc::new(MemberState {
             id: config.node_id,
             group,
@@ -233,7 +233,7 @@ impl<T: Runtime> Member<T> {
         }
         member.spawn(propose_in_order(Arc::clone(&inner), queued));
         member.spawn(watcher::watch(Arc::clone(&inner)));
-        member.spawn(reconfiguration::serve(Arc::clone(&inner), asked));
+        member.spawn(reconfiguration::serve(Arc::clone(&inner), change_requests));
         member.spawn(record_address(Arc::clone(&inner)));
         Ok(member)
     }
@@ -248,7 +248,7 @@ impl<T: Runtime> Member<T> {
         }));
     }
 
-    /// Starts a new cluster, waits to be added to one, or continues in the old one. All initial members write
+    /// Starts a new cluster, waits to be added to one, or resumes the existing one. All initial members write
     /// the same first entry, so it does not matter which of them starts first. A node that joins writes no
     /// entry: without a membership in its log it neither votes nor starts an election.
     ///
@@ -256,10 +256,10 @@ impl<T: Runtime> Member<T> {
     /// When openraft has already stopped.
     pub async fn form_cluster(&self) -> io::Result<()> {
         let inner = &self.inner;
-        let (purged, last) = inner.log.ends();
+        let (purged, last) = inner.log.bounds();
         if purged.is_none() && last.is_none() {
             if inner.initial_members.is_empty() {
-                let cluster = inner.cluster_membership.identity().cluster_text();
+                let cluster = inner.cluster_membership.identity().cluster_uuid();
                 tracing::info!("node {} is waiting to be added to cluster {cluster}", inner.id);
                 return Ok(());
             }
@@ -288,30 +288,30 @@ impl<T: Runtime> Member<T> {
         Arc::new(move |from, request| {
             let inner = Arc::clone(&inner);
             Box::pin(async move {
-                let handling = pin!(async {
-                    failpoints::pass(Failpoint::PeerResponse);
+                let handler = pin!(async {
+                    failpoints::hit(Failpoint::PeerResponse);
                     let request = Request::decode(request).map_err(|error| error.to_string());
                     let request = request.and_then(|request| inner.admit(from, request));
-                    if matches!(request, Ok(Request::Append { .. } | Request::Beat { .. })) {
+                    if matches!(request, Ok(Request::Append { .. } | Request::Heartbeat { .. })) {
                         let now = T::now();
-                        inner.heartbeats.silence.hear(from, now);
+                        inner.heartbeats.failure_detector.record_contact(from, now);
                         if matches!(request, Ok(Request::Append { .. })) {
                             inner.timer.restart(now);
                         }
                     }
                     match request {
-                        Ok(Request::Moved { address }) => {
+                        Ok(Request::UpdateAddress { address }) => {
                             match inner.change_members(Change::Move { id: from, address }).await {
                                 Ok(()) => Response::AddressRecorded,
                                 Err(error) => Response::Rejected(error.to_string()),
                             }
                         }
-                        Ok(Request::Beat { version, led }) => {
-                            let (now, timeout) = (T::now(), inner.timeout_with_leader());
-                            inner.heartbeats.hear(from, version, led, now, timeout)
+                        Ok(Request::Heartbeat { version, led }) => {
+                            let (now, timeout) = (T::now(), inner.random_election_timeout());
+                            inner.heartbeats.handle_heartbeat(from, version, led, now, timeout)
                         }
                         Ok(Request::Crashing) => inner.record_crash(from),
-                        Ok(Request::Silence { leader }) => inner.report_silence(leader),
+                        Ok(Request::LeaderTimeout { leader }) => inner.handle_leader_timeout(leader),
                         Ok(Request::Report) => match inner.reporter.get().and_then(|report| report()) {
                             Some(report) => Response::Report(report),
                             None => Response::Rejected("this node is starting".into()),
@@ -330,20 +330,20 @@ impl<T: Runtime> Member<T> {
                         Ok(request) => match inner.wake_for(from, &request) {
                             Ok(()) => {
                                 if matches!(request, Request::Transfer { .. }) {
-                                    inner.watched.elections.stand(Reason::HandedOver);
+                                    inner.watched.elections.record_campaign(Reason::Transfer);
                                     inner.timer.record_transfer(T::now());
                                 }
-                                inner.server.answer(request).await
+                                inner.server.handle(request).await
                             }
-                            Err(why) => Response::Rejected(why),
+                            Err(reason) => Response::Rejected(reason),
                         },
-                        Err(why) => Response::Rejected(why),
+                        Err(reason) => Response::Rejected(reason),
                     }
                 });
                 // It is safe to contain a panic here. openraft's state is changed by its own tasks only. A
                 // snapshot that is being received is removed while a chunk is added to it, so after a panic
                 // it is received again from the start.
-                let reply = panics::contained_future(handling).await;
+                let reply = panics::contained_future(handler).await;
                 reply
                     .unwrap_or_else(|id| {
                         Response::Rejected(format!("internal error on the peer; see {id} in its log"))
@@ -360,15 +360,15 @@ impl<T: Runtime> Member<T> {
         payload: Bytes,
     ) -> impl Future<Output = Result<(LogIndex, Applied), ProposeError>> + Send + 'static + use<T> {
         let (responder, done) = ProgressResponder::complete_only();
-        let shortage = self.inner.log.shortage_for(&payload, self.inner.server.frees_space);
-        let queued = match &shortage {
+        let disk_full_reason = self.inner.log.disk_full_reason_for(&payload, self.inner.server.frees_space);
+        let queued = match &disk_full_reason {
             None => self.inner.proposals.try_send(QueuedProposal { payload, responder }),
             Some(_) => Ok(()),
         };
         async move {
-            // The proposal was not passed on.
-            if let Some(why) = shortage {
-                return Err(ProposeError::NoSpace(why));
+            // The proposal was not submitted.
+            if let Some(reason) = disk_full_reason {
+                return Err(ProposeError::NoSpace(reason));
             }
             match queued {
                 Ok(()) => {}
@@ -387,13 +387,13 @@ impl<T: Runtime> Member<T> {
 
     /// Returns a receiver that signals when a writer may open. Its value is Some if this node leads, a quorum
     /// has acknowledged it in this term, and its whole log is applied. The value contains the index that was
-    /// applied at that moment, and stays the same while the leadership lasts.
+    /// applied at that point, and stays the same while the leadership lasts.
     pub fn writer_ready(&self) -> watch::Receiver<Option<(Leadership, LogIndex)>> {
         self.inner.watched.writer_ready.subscribe()
     }
 
-    /// Returns a receiver for the leader that this node knows. This node does not report itself after it has
-    /// heard from no quorum for an election timeout.
+    /// Returns a receiver for the leader that this node knows. This node does not report itself after losing
+    /// contact with a quorum for an election timeout.
     pub fn leader(&self) -> watch::Receiver<Option<MemberId>> {
         self.inner.watched.leader.subscribe()
     }
@@ -411,18 +411,18 @@ impl<T: Runtime> Member<T> {
         self.inner.watched.can_read_locally.load(Ordering::Acquire)
     }
 
-    /// Returns a read index for linearizable reads if this node leads and has a lease, which means that no other node can
-    /// lead at this moment. Otherwise returns None, and the caller has to use [`Member::read_index`]. The read index may
-    /// not be applied here yet.
-    pub fn leased_index(&self) -> Option<LogIndex> {
-        self.inner.keep_lease();
-        self.inner.leases.own.read_index()
+    /// Returns a read index for linearizable reads if this node leads and has a lease, which means that no
+    /// other node can currently be the leader. Otherwise returns None, and the caller has to use
+    /// [`Member::read_index`]. The read index may not be applied here yet.
+    pub fn lease_read_index(&self) -> Option<LogIndex> {
+        self.inner.request_lease();
+        self.inner.leases.lease.read_index()
     }
 
     /// Returns the highest commit index that this leader has sent to peers. They may have applied it before
     /// this node.
-    pub fn committed_elsewhere(&self) -> LogIndex {
-        self.inner.leases.own.committed_elsewhere()
+    pub fn commit_index_sent(&self) -> LogIndex {
+        self.inner.leases.lease.commit_index_sent()
     }
 
     /// Returns a receiver for the last index that was applied on this node.
@@ -444,27 +444,27 @@ impl<T: Runtime> Member<T> {
     ) -> impl Future<Output = Result<LogIndex, ReadError>> + Send + 'static + use<T> {
         let inner = Arc::clone(&self.inner);
         async move {
-            let asking = async {
-                let index = inner.ask_read_index(timeout).await?;
+            let read = async {
+                let index = inner.request_read_index(timeout).await?;
                 let mut applied = inner.watched.applied.subscribe();
                 match applied.wait_for(|at| *at >= index).await {
                     Ok(_) => Ok(index),
                     Err(_) => Err(ReadError::Fatal("it was shut down".into())),
                 }
             };
-            T::Rt::timeout(timeout, asking).await.unwrap_or(Err(ReadError::Timeout))
+            T::Rt::timeout(timeout, read).await.unwrap_or(Err(ReadError::Timeout))
         }
     }
 
     /// Returns the newest leader changes that this node has noticed, oldest first.
     pub fn elections(&self) -> Vec<Election> {
-        self.inner.watched.elections.newest()
+        self.inner.watched.elections.recent()
     }
 
     /// Returns when an entry passed each stage of a write. Returns None if the entry is too old or was never
     /// in this node's log.
     pub fn trace(&self, index: LogIndex) -> Option<EntryTrace> {
-        self.inner.traces.of(index)
+        self.inner.traces.get(index)
     }
 
     /// Returns the group to which this member belongs.
@@ -521,7 +521,7 @@ impl<T: Runtime> Member<T> {
     /// Stops the member. When this returns, its log is written, unless that takes too long.
     pub async fn shutdown(&self) {
         self.inner.watched.is_stopping.store(true, Ordering::Release);
-        self.inner.leases.own.close();
+        self.inner.leases.lease.close();
         self.inner.heartbeats.remove(self.inner.group);
         // If openraft's `shutdown` is dropped while it waits, all later calls of openraft panic. A separate
         // task survives cancellation of the caller.

@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 use super::change::RequestedChange;
 use super::quiescence::{CoalescedHeartbeats, Quiescence};
 use crate::consensus::apply::SharedMachine;
-use crate::consensus::network::Sending;
+use crate::consensus::network::SnapshotProgress;
 use crate::consensus::serve::Server;
 use crate::consensus::snapshots::SnapshotStore;
 use crate::consensus::types::{Cfg, Raft};
@@ -40,8 +40,8 @@ use crate::{GroupId, Leadership, LogIndex, MemberId, NodeConfig, ReadError};
 
 pub(crate) type Metrics<T> = openraft::RaftMetrics<Cfg<T>>;
 
-type Responded<T> = openraft::raft::ClientWriteResponse<Cfg<T>>;
-type WriteOutcome<T> = Result<Responded<T>, ClientWriteError<Cfg<T>>>;
+type WriteResponse<T> = openraft::raft::ClientWriteResponse<Cfg<T>>;
+type WriteOutcome<T> = Result<WriteResponse<T>, ClientWriteError<Cfg<T>>>;
 
 /// A proposal for openraft.
 pub(crate) struct QueuedProposal<T: Runtime> {
@@ -109,7 +109,7 @@ impl<T: Runtime> MemberState<T> {
         self.transport.call(to, channel, request, ttl)
     }
 
-    pub(crate) async fn ask_read_index(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
+    pub(crate) async fn request_read_index(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
         let leader = *self.watched.leader.borrow();
         match leader {
             None => Err(ReadError::NoLeader),
@@ -128,10 +128,10 @@ impl<T: Runtime> MemberState<T> {
                 let mut leaders = self.watched.leader.subscribe();
                 let deposed = pin!(leaders.wait_for(|current| *current != Some(leader)));
                 let call = self.call(leader, Channel::Read, &Request::ReadIndex, timeout);
-                let Either::Left((answer, _)) = select(call, deposed).await else {
+                let Either::Left((response, _)) = select(call, deposed).await else {
                     return Err(ReadError::NoLeader);
                 };
-                match answer.map(Response::decode) {
+                match response.map(Response::decode) {
                     Ok(Ok(Response::ReadIndex { index })) => Ok(index),
                     Ok(_) => Err(ReadError::NoQuorum),
                     Err(_) => Err(ReadError::NoLeader),
@@ -189,7 +189,7 @@ pub(crate) struct Watched {
     pub(crate) heartbeat_timeouts: AtomicU64,
     /// For each follower, the latest time up to which it is known to have every entry.
     pub(crate) caught_up: Mutex<BTreeMap<MemberId, Instant>>,
-    pub(crate) sending: Sending,
+    pub(crate) sending: SnapshotProgress,
     /// Set when a peer reports this node's snapshot as corrupt.
     pub(crate) is_snapshot_corrupt: Arc<AtomicBool>,
     /// A description of the membership change in progress.
@@ -213,7 +213,7 @@ impl Default for Watched {
             elections_won: AtomicU64::new(0),
             heartbeat_timeouts: AtomicU64::new(0),
             caught_up: Mutex::default(),
-            sending: Sending::default(),
+            sending: SnapshotProgress::default(),
             is_snapshot_corrupt: Arc::default(),
             change: Mutex::default(),
             voters_lock: tokio::sync::Mutex::default(),

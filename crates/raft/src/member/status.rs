@@ -18,7 +18,7 @@ pub(crate) fn collect<T: Runtime>(inner: &MemberState<T>) -> RaftStatus {
     let has_quorum_now = inner.idle.is_idle() || inner.is_sole_voter(&metrics);
     RaftStatus {
         id: inner.id,
-        cluster_id: inner.cluster_membership.identity().cluster_text(),
+        cluster_id: inner.cluster_membership.identity().cluster_uuid(),
         role: match metrics.state {
             ServerState::Leader => Role::Leader,
             ServerState::Follower => Role::Follower,
@@ -49,7 +49,7 @@ pub(crate) fn collect<T: Runtime>(inner: &MemberState<T>) -> RaftStatus {
         quorum_acked_ms_ago: metrics
             .last_quorum_acked
             .map(|at| if has_quorum_now { 0 } else { at.elapsed().as_millis() as u64 }),
-        shortage: inner.log.shortage().map(|why| why.to_string()),
+        disk_full_reason: inner.log.disk_full_reason().map(|reason| reason.to_string()),
         fatal: watched.fatal.borrow().as_ref().map(ToString::to_string),
     }
 }
@@ -57,8 +57,8 @@ pub(crate) fn collect<T: Runtime>(inner: &MemberState<T>) -> RaftStatus {
 /// Returns the lowest id that a new node may have. It is also above the ids in a membership that is not
 /// committed yet.
 fn next_id<T: Runtime>(inner: &MemberState<T>, metrics: &Metrics<T>) -> MemberId {
-    let taken = metrics.membership_config.membership().nodes().map(|(id, _)| *id).max();
-    inner.cluster_membership.ids_max().max(taken.unwrap_or(0)) + 1
+    let highest = metrics.membership_config.membership().nodes().map(|(id, _)| *id).max();
+    inner.cluster_membership.ids_max().max(highest.unwrap_or(0)) + 1
 }
 
 fn change<T: Runtime>(inner: &MemberState<T>, metrics: &Metrics<T>) -> Option<String> {
@@ -79,17 +79,17 @@ fn members<T: Runtime>(
         .nodes()
         .map(|(id, record)| {
             let responded = metrics.heartbeat.as_ref().and_then(|all| *all.get(id)?);
-            let responded_ago = responded.map(|at| at.elapsed());
+            let contact_age = responded.map(|at| at.elapsed());
             // An idle group relies on node-level heartbeats.
-            let node_responded_ago =
-                inner.heartbeats.responded(*id).map(|at| T::now().saturating_duration_since(at));
-            let responded_ago = match node_responded_ago.filter(|_| inner.idle.is_idle()) {
-                Some(ago) => Some(responded_ago.map_or(ago, |other| other.min(ago))),
-                None => responded_ago,
+            let node_contact_age =
+                inner.heartbeats.last_response(*id).map(|at| T::now().saturating_duration_since(at));
+            let contact_age = match node_contact_age.filter(|_| inner.idle.is_idle()) {
+                Some(age) => Some(contact_age.map_or(age, |other| other.min(age))),
+                None => contact_age,
             };
             let replication = metrics.replication.as_ref().filter(|_| *id != inner.id);
-            let matched =
-                replication.map(|of| of.get(id).and_then(|id| id.as_ref()).map_or(0, |id| id.index()));
+            let matched = replication
+                .map(|progress| progress.get(id).and_then(|id| id.as_ref()).map_or(0, |id| id.index()));
             let lag_entries = matched.map(|matched| last_log_index.saturating_sub(matched));
             let lag_ms = lag_entries.map(|lag| match (lag, caught_up.get(id)) {
                 (0, _) => 0,
@@ -103,7 +103,7 @@ fn members<T: Runtime>(
                 matched,
                 lag_entries,
                 lag_ms,
-                last_contact_ms: responded_ago.map(|ago| ago.as_millis() as u64),
+                last_contact_ms: contact_age.map(|age| age.as_millis() as u64),
                 snapshot_bytes: inner.watched.sending.lock().get(id).copied(),
             }
         })

@@ -14,10 +14,10 @@ use samyama_base::panics::Fatal;
 
 use super::event_log::EventLog;
 use super::quiescence::IdleDetector;
-use super::reconfiguration::addresses_of;
+use super::reconfiguration::member_addresses;
 use super::state::{MemberState, Metrics, metrics};
 use crate::consensus::convert::log_id;
-use crate::limits::{ENTRIES_KEPT_MAX, IDLE_POLL_INTERVAL, SNAPSHOT_INTERVALS_KEPT};
+use crate::limits::{CATCH_UP_ENTRIES_MAX, CATCH_UP_SNAPSHOT_INTERVALS, IDLE_POLL_INTERVAL};
 use crate::log::LogId;
 use crate::runtime::Runtime;
 use crate::{Leadership, LogIndex, MemberId, MembershipState, Term};
@@ -26,32 +26,32 @@ use crate::{Leadership, LogIndex, MemberId, MembershipState, Term};
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The pause after each round while the group has a working leader. openraft's metrics change several times for each entry. A
 /// change of the vote, the role or the members ends the pause.
-const STEADY_PAUSE: Duration = Duration::from_millis(20);
+const STEADY_DELAY: Duration = Duration::from_millis(20);
 /// How often a leader whose disk is full looks for a voter whose disk has space.
-const ASK_FOR_SPACE_EVERY: Duration = Duration::from_secs(2);
+const SPACE_PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) async fn watch<T: Runtime>(inner: Arc<MemberState<T>>) {
     let mut changes = inner.raft.metrics();
     let mut role_changes = inner.raft.server_metrics();
-    let mut memory = Memory::default();
+    let mut watcher = Watcher::default();
     loop {
-        failpoints::pass(Failpoint::Watcher);
+        failpoints::hit(Failpoint::Watcher);
         let current = metrics(&inner);
-        memory.record_elections(&inner, &current);
-        memory.record_members(&inner, &current);
+        watcher.record_elections(&inner, &current);
+        watcher.record_members(&inner, &current);
         let leader = publish(&inner, &current);
-        memory.event_log.log_leader(&inner, &current, leader);
-        memory.record_followers(&inner, &current);
+        watcher.event_log.log_leader(&inner, &current, leader);
+        watcher.record_followers(&inner, &current);
         if let Err(error) = &current.running_state {
-            inner.fail(reason(error));
+            inner.fail(to_fatal(error));
             return;
         }
-        memory.trigger_snapshot(&inner, &current).await;
-        memory.purge(&inner, &current).await;
-        memory.transfer_when_full(&inner, &current);
+        watcher.trigger_snapshot(&inner, &current).await;
+        watcher.purge(&inner, &current).await;
+        watcher.transfer_when_full(&inner, &current);
         // A leader that gets no responses must not prevent its followers from electing another one.
         let leads = writer_epoch(&inner, &current).filter(|_| !has_lost_quorum(&inner, &current));
-        memory.quiet.check_idle(
+        watcher.idle_detector.check_idle(
             &inner,
             &current,
             leads.map(|((leadership, _), is_applied)| (leadership, is_applied)),
@@ -61,20 +61,20 @@ pub(crate) async fn watch<T: Runtime>(inner: Arc<MemberState<T>>) {
             leader.is_some_and(|id| id != inner.id || inner.watched.writer_ready.borrow().is_some());
         if is_steady {
             // Whatever ends the pause is also a change of the metrics, which is noticed below.
-            drop(T::Rt::timeout(STEADY_PAUSE, role_changes.changed()).await);
+            drop(T::Rt::timeout(STEADY_DELAY, role_changes.changed()).await);
         }
         let poll_interval = if inner.idle.is_idle() { IDLE_POLL_INTERVAL } else { POLL_INTERVAL };
         tokio::select! {
             biased;
             changed = changes.changed() => if changed.is_err() {
-                inner.fail(Fatal::Broken("consensus has stopped".into()));
+                inner.fail(Fatal::Internal("consensus has stopped".into()));
                 return;
             },
             () = inner.idle.woken.notified() => {}
             () = T::Rt::sleep(poll_interval) => {
                 // After a panic in openraft's core the metrics still look healthy, so probe the core.
                 if let Err(error) = inner.raft.with_raft_state(|_| ()).await {
-                    inner.fail(reason(&error));
+                    inner.fail(to_fatal(&error));
                     return;
                 }
             }
@@ -82,18 +82,18 @@ pub(crate) async fn watch<T: Runtime>(inner: Arc<MemberState<T>>) {
     }
 }
 
-fn reason<C: RaftTypeConfig>(error: &Stopped<C>) -> Fatal {
-    let why = format!("consensus has stopped: {error}");
+fn to_fatal<C: RaftTypeConfig>(error: &Stopped<C>) -> Fatal {
+    let reason = format!("consensus has stopped: {error}");
     match error {
-        Stopped::StorageError(_) => Fatal::Disk(why),
-        Stopped::Panicked | Stopped::Stopped => Fatal::Broken(why),
+        Stopped::StorageError(_) => Fatal::Disk(reason),
+        Stopped::Panicked | Stopped::Stopped => Fatal::Internal(reason),
     }
 }
 
 /// Publishes the leader and whether the writer may open. Returns the published leader.
 fn publish<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<MemberId> {
     let is_sole_voter = inner.is_sole_voter(current);
-    // A leader that was removed from its group keeps its own vote, and hears of no successor.
+    // A leader that was removed from its group keeps its own vote, and never learns of its successor.
     let is_deposed =
         !is_sole_voter && (current.state != ServerState::Leader || has_lost_quorum(inner, current));
     let leader = current.current_leader.filter(|leader| *leader != inner.id || !is_deposed);
@@ -120,42 +120,43 @@ fn publish<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<M
     if let Some((leadership, applied)) = opened {
         let members = &current.membership_config;
         let id = members.log_id().as_ref().map(log_id::<T>);
-        inner.leases.own.lead(leadership, applied, id, || members.get_joint_config().clone());
+        inner.leases.lease.become_leader(leadership, applied, id, || members.get_joint_config().clone());
     }
     leader
 }
 
-/// Returns whether this leader has heard from no quorum for so long that another node may have replaced it.
+/// Returns whether this leader has had no quorum contact for so long that another node may have replaced it.
 /// It then no longer reports itself as the leader, and looks for one like any other node. Entries that it
 /// proposed still belong to its leadership, which ends only when a later one begins.
 fn has_lost_quorum<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> bool {
     let timeout = Duration::from_millis(inner.config.election_timeout_ms_max);
-    quorum_silence(inner, current).is_some_and(|silence| silence > timeout)
+    time_since_quorum(inner, current).is_some_and(|elapsed| elapsed > timeout)
 }
 
 /// Returns how long this leader has run since a quorum last responded. An idle group sends no requests, so
-/// its silence begins when it wakes. The only voter is its own quorum, although openraft's timestamp does not
+/// the time starts when it wakes. The only voter is its own quorum, although openraft's timestamp does not
 /// advance while no learner responds.
-fn quorum_silence<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<Duration> {
+fn time_since_quorum<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<Duration> {
     if inner.idle.is_idle() || current.state != ServerState::Leader || inner.is_sole_voter(current) {
         return None;
     }
     let now = T::now();
     let since = match current.last_quorum_acked {
         Some(acked) => now.checked_sub(acked.elapsed())?,
-        None => inner.timer.term_began()?,
+        None => inner.timer.term_started_at()?,
     };
-    Some(inner.heartbeats.stalls.silence(inner.idle.woken_at().map_or(since, |woken| woken.max(since)), now))
+    Some(inner.heartbeats.stalls.elapsed(inner.idle.woken_at().map_or(since, |woken| woken.max(since)), now))
 }
 
-/// Lets a leader without a quorum send heartbeats only part of the time. Otherwise a leader that the others
-/// hear, but that does not hear them, could block the election of another one forever (openraft#2080).
+/// Periodically pauses the heartbeats of a leader without a quorum. Otherwise a leader that can send but not
+/// receive could block the election of another one forever (openraft#2080).
 fn pause_heartbeats<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) {
     let timeout = Duration::from_millis(inner.config.election_timeout_ms_max);
     // The followers have a margin and a backoff too, and the pause must be long enough for them.
     let pause = timeout * (1 + inner.timer.backoff(T::now())) + inner.heartbeats.stalls.margin();
-    let over = quorum_silence(inner, current).and_then(|silence| silence.checked_sub(timeout));
-    let is_paused = over.is_some_and(|over| (over.as_millis() / pause.as_millis()).is_multiple_of(2));
+    let overdue = time_since_quorum(inner, current).and_then(|elapsed| elapsed.checked_sub(timeout));
+    let is_paused =
+        overdue.is_some_and(|overdue| (overdue.as_millis() / pause.as_millis()).is_multiple_of(2));
     inner.raft.runtime_config().heartbeat(!is_paused);
 }
 
@@ -171,14 +172,14 @@ fn writer_epoch<T: Runtime>(
     }
     let vote = &current.vote;
     let leadership = Leadership { term: vote.leader_id.term, node: vote.leader_id.node_id };
-    let (applied, (_, last)) = (*inner.watched.applied.borrow(), inner.log.ends());
+    let (applied, (_, last)) = (*inner.watched.applied.borrow(), inner.log.bounds());
     // The first entry of this leadership must be among the applied ones.
     let is_own = last.is_some_and(|last| last.leader == leadership);
     Some(((leadership, applied), is_own && last.map_or(0, |last| last.index) == applied))
 }
 
 /// State that the watcher carries between rounds.
-struct Memory {
+struct Watcher {
     /// openraft's state in the last round.
     state: ServerState,
     /// The term in the last round. None in the first round.
@@ -186,7 +187,7 @@ struct Memory {
     /// Whether another node led in the last round.
     had_leader: bool,
     /// The applied index when a snapshot was last triggered.
-    snapshot_asked_at: LogIndex,
+    snapshot_requested_at: LogIndex,
     /// The index of the newest snapshot in the last round.
     snapshot_seen: LogIndex,
     /// The size of the log when a snapshot was last triggered, or its size after a later purge. None in the first
@@ -194,53 +195,53 @@ struct Memory {
     bytes_at_snapshot: Option<u64>,
     /// The index of the snapshot for which the log was last purged.
     purged_for: LogIndex,
-    /// The last index up to which openraft was asked to purge the log. It does so later.
-    purge_asked: LogIndex,
+    /// The last requested purge index. openraft purges asynchronously.
+    purge_requested: LogIndex,
     /// When this leader last looked for a voter whose disk has space.
-    asked_for_space_at: Option<Instant>,
+    space_probed_at: Option<Instant>,
     /// The log id of the membership last passed to the transport.
     membership: Option<LogId>,
     /// Whether this node is known to be removed, so that its elections were disabled.
     is_removed: bool,
     /// Whether the log has passed the tombstone of an earlier replica, so that elections were enabled.
     has_passed_tombstone: bool,
-    /// For each follower: an index that it has to reach, and when that was the last one of the log.
+    /// For each follower: a target index, and when it was the end of the log.
     targets: BTreeMap<MemberId, (LogIndex, Instant)>,
     event_log: EventLog,
-    quiet: IdleDetector,
+    idle_detector: IdleDetector,
 }
 
-impl Default for Memory {
+impl Default for Watcher {
     fn default() -> Self {
-        Memory {
+        Watcher {
             state: ServerState::Learner,
             term: None,
             had_leader: false,
-            snapshot_asked_at: 0,
+            snapshot_requested_at: 0,
             snapshot_seen: 0,
             bytes_at_snapshot: None,
             purged_for: 0,
-            purge_asked: 0,
-            asked_for_space_at: None,
+            purge_requested: 0,
+            space_probed_at: None,
             membership: None,
             is_removed: false,
             has_passed_tombstone: false,
             targets: BTreeMap::new(),
             event_log: EventLog::default(),
-            quiet: IdleDetector::default(),
+            idle_detector: IdleDetector::default(),
         }
     }
 }
 
-impl Memory {
+impl Watcher {
     /// Updates the transport whenever the membership changes. The newest membership in the log counts even if
     /// it is not committed, because its members may have to be asked for votes. Also disables elections once
     /// this node was removed.
     fn record_members<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
-        let of = current.membership_config.log_id().as_ref().map(log_id::<T>);
-        if of.is_some() && of != self.membership {
-            self.membership = of;
-            inner.transport.keep(inner.group, &addresses_of(current));
+        let membership_id = current.membership_config.log_id().as_ref().map(log_id::<T>);
+        if membership_id.is_some() && membership_id != self.membership {
+            self.membership = membership_id;
+            inner.transport.set_members(inner.group, &member_addresses(current));
             self.event_log.log_members(current);
         }
         if inner.removed_by.is_some() && !self.has_passed_tombstone && !inner.is_behind_tombstone() {
@@ -303,15 +304,17 @@ impl Memory {
     /// Purges the log after a new snapshot. Some entries stay for a follower that was briefly offline.
     async fn purge<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         let snapshot = current.snapshot.as_ref().map_or(0, |id| id.index());
-        let is_holding = inner.log.is_holding();
-        if snapshot <= self.purged_for && !is_holding {
+        let blocks_compaction = inner.log.blocks_compaction();
+        if snapshot <= self.purged_for && !blocks_compaction {
             return;
         }
         self.purged_for = snapshot;
-        let entries = if is_holding { 0 } else { ENTRIES_KEPT_MAX.min(inner.config.snapshot_log_entries) };
-        let bytes = inner.config.snapshot_log_bytes.saturating_mul(SNAPSHOT_INTERVALS_KEPT);
-        let up_to = inner.log.to_purge(snapshot, entries, bytes).filter(|up_to| *up_to > self.purge_asked);
-        self.purge_asked = up_to.unwrap_or(self.purge_asked);
+        let entries =
+            if blocks_compaction { 0 } else { CATCH_UP_ENTRIES_MAX.min(inner.config.snapshot_log_entries) };
+        let bytes = inner.config.snapshot_log_bytes.saturating_mul(CATCH_UP_SNAPSHOT_INTERVALS);
+        let up_to =
+            inner.log.purge_index(snapshot, entries, bytes).filter(|up_to| *up_to > self.purge_requested);
+        self.purge_requested = up_to.unwrap_or(self.purge_requested);
         if let Some(up_to) = up_to
             && let Err(error) = inner.raft.trigger().purge_log(up_to).await
         {
@@ -322,11 +325,11 @@ impl Memory {
     /// If the disk of this leader is full, transfers leadership to a voter whose disk has space. If there is
     /// none, this node continues to lead.
     fn transfer_when_full<T: Runtime>(&mut self, inner: &Arc<MemberState<T>>, current: &Metrics<T>) {
-        let is_due = self.asked_for_space_at.is_none_or(|at| T::now() - at >= ASK_FOR_SPACE_EVERY);
-        if current.state != ServerState::Leader || inner.log.shortage().is_none() || !is_due {
+        let is_due = self.space_probed_at.is_none_or(|at| T::now() - at >= SPACE_PROBE_INTERVAL);
+        if current.state != ServerState::Leader || inner.log.disk_full_reason().is_none() || !is_due {
             return;
         }
-        self.asked_for_space_at = Some(T::now());
+        self.space_probed_at = Some(T::now());
         let inner = Arc::clone(inner);
         // Use a separate task, because a peer may be slow to respond.
         drop(T::Rt::spawn(async move { inner.transfer_to_voter_with_space().await }));
@@ -340,9 +343,9 @@ impl Memory {
         let applied = *inner.watched.applied.borrow();
         let newest = current.snapshot.as_ref().map_or(0, |id| id.index());
         // openraft ignores a trigger while it builds a snapshot. That snapshot then ends before the trigger.
-        let was_ignored = newest != self.snapshot_seen && newest < self.snapshot_asked_at;
+        let was_ignored = newest != self.snapshot_seen && newest < self.snapshot_requested_at;
         self.snapshot_seen = newest;
-        let since = newest.max(self.snapshot_asked_at);
+        let since = newest.max(self.snapshot_requested_at);
         let bytes = inner.log.status().bytes;
         let is_long = applied.saturating_sub(since) >= inner.config.snapshot_log_entries;
         // A purge makes the log shorter. What counts is what was added since the last snapshot.
@@ -350,16 +353,16 @@ impl Memory {
         self.bytes_at_snapshot = Some(before);
         let new_bytes = bytes - before;
         let is_large = new_bytes >= inner.config.snapshot_log_bytes;
-        let share = inner.snapshot_bytes().saturating_mul(inner.config.snapshot_log_percent) / 100;
-        let is_due = (is_long || is_large) && new_bytes >= share;
+        let threshold = inner.snapshot_bytes().saturating_mul(inner.config.snapshot_log_percent) / 100;
+        let is_due = (is_long || is_large) && new_bytes >= threshold;
         let is_corrupt = inner.watched.is_snapshot_corrupt.swap(false, Ordering::Relaxed);
         if is_corrupt {
             tracing::error!(
                 "a peer reported this node's snapshot as corrupt; writing a new one. Check the disk"
             );
         }
-        if is_corrupt || was_ignored || (applied > since && (is_due || inner.log.is_holding())) {
-            self.snapshot_asked_at = applied;
+        if is_corrupt || was_ignored || (applied > since && (is_due || inner.log.blocks_compaction())) {
+            self.snapshot_requested_at = applied;
             self.bytes_at_snapshot = Some(bytes);
             if let Err(error) = inner.raft.trigger().snapshot().await {
                 tracing::warn!("a snapshot could not be started: {error}");

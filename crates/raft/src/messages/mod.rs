@@ -48,7 +48,7 @@ pub enum Request {
         committed: Option<LogId>,
         entries: Vec<LogEntry>,
         /// Whether the leader requests a promise not to vote, for its lease.
-        wants_promise: bool,
+        requests_promise: bool,
     } = 1,
     /// A candidate asks for a vote. `transfer` means that the leader has transferred leadership to the
     /// candidate, so the voters do not wait until the leader's lease ends.
@@ -73,18 +73,18 @@ pub enum Request {
     /// A follower asks for a linearizable read index.
     ReadIndex = 6,
     /// Asks whether the disk of the node has space. A leader with a full disk looks for a successor this way.
-    Space = 7,
+    DiskSpace = 7,
     /// A member that has moved asks the leader to record its new address.
-    Moved {
+    UpdateAddress {
         address: NodeAddress,
     } = 8,
     /// A heartbeat for all idle groups that the sender leads. They are listed if the receiver does not know this
     /// version of the list.
-    Beat {
+    Heartbeat {
         version: u64,
         led: Option<Vec<LedGroup>>,
     } = 9,
-    /// Asks a node about its replicas of all groups.
+    /// Requests a report on all of the receiver's replicas.
     Report = 13,
     /// Asks the leader to confirm the members of the group. With `leave`, it removes the sender first.
     Members {
@@ -102,7 +102,7 @@ pub enum Request {
     Crashing = 17,
     /// A follower that wants to start an election asks whether this voter has also lost contact with the
     /// leader.
-    Silence {
+    LeaderTimeout {
         leader: MemberId,
     } = 12,
 }
@@ -147,12 +147,12 @@ pub enum Response {
     ReadIndex {
         index: u64,
     } = 11,
-    Space {
+    DiskSpace {
         has_space: bool,
     } = 12,
     AddressRecorded = 13,
     /// The version of the list that is known now, or 0. The member of a group that is `busy` cannot be idle yet.
-    Beat {
+    Heartbeat {
         version: u64,
         busy: Vec<GroupId>,
     } = 14,
@@ -160,8 +160,8 @@ pub enum Response {
     Members(ConfirmedMembers) = 19,
     Fingerprint(u128) = 20,
     CrashRecorded = 21,
-    /// Whether the leader has been silent for the shortest election timeout, and the last entry in the voter's log.
-    Silence {
+    /// Whether the leader has been silent for the minimum election timeout, and the last entry in the voter's log.
+    LeaderTimeout {
         is_silent: bool,
         last: Option<LogId>,
     } = 17,

@@ -16,8 +16,7 @@ pub enum ReplicaStatus {
     Online,
     /// The database is stopped.
     Stopped,
-    /// The replica differs from the others, or cannot be opened or applied, as the message explains. Its
-    /// files are kept.
+    /// The replica has diverged, or cannot be opened or applied, as the message explains. Its files are kept.
     Quarantined(Arc<str>),
 }
 
@@ -36,7 +35,7 @@ pub struct NodeReport {
     pub replicas: BTreeMap<GroupId, ReplicaReport>,
     /// Whether it knows the incarnation of every other member, and so would reject any of them with a new
     /// disk.
-    pub has_met_all: bool,
+    pub knows_all_peers: bool,
 }
 
 /// Builds this node's report once the replica manager is running. The system group's member serves it.

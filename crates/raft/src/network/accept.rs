@@ -6,7 +6,7 @@ use samyama_base::log_throttle::LogThrottle;
 use tokio::net::{TcpListener, TcpStream};
 
 /// The pause after an error.
-const PAUSE: Duration = Duration::from_millis(50);
+const ERROR_DELAY: Duration = Duration::from_millis(50);
 /// Tokio's default of 128 overflows in a burst, and each dropped SYN costs its client a second.
 const BACKLOG: i32 = 4_096;
 
@@ -37,7 +37,7 @@ impl Acceptor {
                     if let Some(suppressed) = self.failures.due() {
                         tracing::warn!(suppressed, %error, "{} could not be accepted", self.what);
                     }
-                    tokio::time::sleep(PAUSE).await;
+                    tokio::time::sleep(ERROR_DELAY).await;
                 }
             }
         }

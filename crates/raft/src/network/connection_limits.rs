@@ -26,20 +26,20 @@ const UNAUTHENTICATED_PER_ADDRESS_MAX: usize = 256;
 /// Maximum number of connections from authenticated nodes that are not members yet.
 const NON_MEMBERS_MAX: usize = 32;
 /// The delay added for each recent rejection from the same address.
-const WAIT_PER_REJECTION: Duration = Duration::from_micros(100);
+const DELAY_PER_REJECTION: Duration = Duration::from_micros(100);
 /// A member may share an address with an attacker, and must still connect well within an election timeout.
-const WAIT_MAX: Duration = Duration::from_millis(50);
+const DELAY_MAX: Duration = Duration::from_millis(50);
 
 /// The table of connection slots.
 pub(crate) struct ConnectionSlots(Mutex<SlotTable>);
 
 impl Default for ConnectionSlots {
     fn default() -> Self {
-        let rejections = Rejections::new(WAIT_PER_REJECTION, WAIT_MAX);
+        let rejections = Rejections::new(DELAY_PER_REJECTION, DELAY_MAX);
         Self(Mutex::new(SlotTable {
             next: 0,
             unauthenticated: VecDeque::new(),
-            proven: HashMap::new(),
+            authenticated: HashMap::new(),
             rejections,
         }))
     }
@@ -50,7 +50,7 @@ struct SlotTable {
     next: u64,
     /// Oldest first.
     unauthenticated: VecDeque<Unauthenticated>,
-    proven: HashMap<(MemberId, Channel), Proven>,
+    authenticated: HashMap<(MemberId, Channel), Authenticated>,
     rejections: Rejections,
 }
 
@@ -63,7 +63,7 @@ struct Unauthenticated {
     closer: Closer,
 }
 
-struct Proven {
+struct Authenticated {
     number: u64,
     is_member: bool,
     /// Never used, only dropped.
@@ -72,40 +72,40 @@ struct Proven {
 
 /// The slot of one connection, released on drop.
 pub(crate) struct ConnectionSlot {
-    places: Arc<ConnectionSlots>,
+    slots: Arc<ConnectionSlots>,
     number: u64,
     address: IpAddr,
     /// How long the connection has to wait before it is read.
     pub(crate) wait: Duration,
     /// Whether the peer has authenticated.
-    pub(crate) is_proven: bool,
+    pub(crate) is_authenticated: bool,
     holder: Option<(MemberId, Channel)>,
     closed: oneshot::Receiver<()>,
 }
 
 impl ConnectionSlots {
     /// Assigns a slot to a new connection, and closes an old one if there are too many.
-    pub(crate) fn arrive(self: &Arc<Self>, address: IpAddr) -> ConnectionSlot {
+    pub(crate) fn acquire(self: &Arc<Self>, address: IpAddr) -> ConnectionSlot {
         let (closer, closed) = oneshot::channel();
         let mut state = self.0.lock();
         let number = state.next;
         state.next += 1;
         let waiting = &mut state.unauthenticated;
-        let of_address = waiting.iter().filter(|other| other.address == address).count();
-        if of_address >= UNAUTHENTICATED_PER_ADDRESS_MAX {
-            let longest = waiting.iter().position(|other| other.address == address);
-            drop(longest.and_then(|longest| waiting.remove(longest)));
+        let from_address = waiting.iter().filter(|other| other.address == address).count();
+        if from_address >= UNAUTHENTICATED_PER_ADDRESS_MAX {
+            let oldest = waiting.iter().position(|other| other.address == address);
+            drop(oldest.and_then(|oldest| waiting.remove(oldest)));
         } else if waiting.len() >= UNAUTHENTICATED_MAX {
             drop(waiting.pop_front());
         }
         waiting.push_back(Unauthenticated { number, address, closer });
         let wait = state.rejections.wait(address, Instant::now());
         ConnectionSlot {
-            places: Arc::clone(self),
+            slots: Arc::clone(self),
             number,
             address,
             wait,
-            is_proven: false,
+            is_authenticated: false,
             holder: None,
             closed,
         }
@@ -115,15 +115,15 @@ impl ConnectionSlots {
 impl ConnectionSlot {
     /// Moves the connection to an authenticated slot. Returns false if none is available.
     pub(crate) fn promote(&mut self, peer: MemberId, channel: Channel, is_member: bool) -> bool {
-        let mut state = self.places.0.lock();
+        let mut state = self.slots.0.lock();
         let found = state.unauthenticated.iter().position(|other| other.number == self.number);
         let Some(waiting) = found.and_then(|found| state.unauthenticated.remove(found)) else { return false };
-        let non_members = state.proven.values().filter(|other| !other.is_member).count();
+        let non_members = state.authenticated.values().filter(|other| !other.is_member).count();
         if !is_member && non_members >= NON_MEMBERS_MAX {
             return false;
         }
-        let proven = Proven { number: self.number, is_member, _closer: waiting.closer };
-        state.proven.insert((peer, channel), proven);
+        let authenticated = Authenticated { number: self.number, is_member, _closer: waiting.closer };
+        state.authenticated.insert((peer, channel), authenticated);
         self.holder = Some((peer, channel));
         true
     }
@@ -137,16 +137,20 @@ impl ConnectionSlot {
 
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        let mut state = self.places.0.lock();
+        let mut state = self.slots.0.lock();
         match self.holder {
             Some(holder) => {
-                if state.proven.get(&holder).is_some_and(|proven| proven.number == self.number) {
-                    state.proven.remove(&holder);
+                if state
+                    .authenticated
+                    .get(&holder)
+                    .is_some_and(|authenticated| authenticated.number == self.number)
+                {
+                    state.authenticated.remove(&holder);
                 }
             }
             None => {
                 state.unauthenticated.retain(|other| other.number != self.number);
-                if !self.is_proven {
+                if !self.is_authenticated {
                     state.rejections.record(self.address, Instant::now());
                 }
             }
@@ -160,47 +164,47 @@ mod tests {
 
     use super::*;
 
-    fn is_closed(place: &mut ConnectionSlot) -> bool {
-        place.closed.try_recv() == Err(oneshot::error::TryRecvError::Closed)
+    fn is_closed(slot: &mut ConnectionSlot) -> bool {
+        slot.closed.try_recv() == Err(oneshot::error::TryRecvError::Closed)
     }
 
     #[test]
     fn a_connection_flood_does_not_lock_out_members() {
-        let places = Arc::new(ConnectionSlots::default());
+        let slots = Arc::new(ConnectionSlots::default());
         let at = |last| IpAddr::V4(Ipv4Addr::new(10, 0, 0, last));
-        let mut member = places.arrive(at(1));
+        let mut member = slots.acquire(at(1));
         assert!(member.promote(1, Channel::Append, true));
-        let mut other = places.arrive(at(2));
-        let mut attackers: Vec<_> = (0..5_000).map(|_| places.arrive(at(3))).collect();
-        let open = attackers.iter_mut().filter_map(|place| (!is_closed(place)).then_some(())).count();
+        let mut other = slots.acquire(at(2));
+        let mut attackers: Vec<_> = (0..5_000).map(|_| slots.acquire(at(3))).collect();
+        let open = attackers.iter_mut().filter_map(|slot| (!is_closed(slot)).then_some(())).count();
         assert_eq!(open, UNAUTHENTICATED_PER_ADDRESS_MAX);
         assert!(!is_closed(&mut attackers[4_999]), "the newest stays");
         assert!(!is_closed(&mut other), "another address is not affected");
         // Unauthenticated connections from many addresses.
-        let crowd: Vec<_> = (4..20).flat_map(|last| (0..100).map(move |_| at(last))).collect();
-        let crowd: Vec<_> = crowd.into_iter().map(|address| places.arrive(address)).collect();
-        assert_eq!(places.0.lock().unauthenticated.len(), UNAUTHENTICATED_MAX);
+        let flood: Vec<_> = (4..20).flat_map(|last| (0..100).map(move |_| at(last))).collect();
+        let flood: Vec<_> = flood.into_iter().map(|address| slots.acquire(address)).collect();
+        assert_eq!(slots.0.lock().unauthenticated.len(), UNAUTHENTICATED_MAX);
         assert!(!is_closed(&mut member), "authenticated connections stay open");
-        let mut late = places.arrive(at(1));
+        let mut late = slots.acquire(at(1));
         assert!(late.promote(2, Channel::Append, true), "and a member still gets in");
-        drop((attackers, crowd, other));
-        assert!(places.0.lock().unauthenticated.is_empty());
+        drop((attackers, flood, other));
+        assert!(slots.0.lock().unauthenticated.is_empty());
     }
 
     #[test]
     fn a_new_connection_replaces_the_old_one_and_non_members_are_limited() {
-        let places = Arc::new(ConnectionSlots::default());
-        let arrive = |id, is_member| {
-            let mut place = places.arrive(IpAddr::V4(Ipv4Addr::LOCALHOST));
-            place.promote(id, Channel::Append, is_member).then_some(place)
+        let slots = Arc::new(ConnectionSlots::default());
+        let acquire = |id, is_member| {
+            let mut slot = slots.acquire(IpAddr::V4(Ipv4Addr::LOCALHOST));
+            slot.promote(id, Channel::Append, is_member).then_some(slot)
         };
-        let Some(mut old) = arrive(1, true) else { panic!("a member gets a slot") };
-        let Some(mut new) = arrive(1, true) else { panic!("a member gets a slot") };
+        let Some(mut old) = acquire(1, true) else { panic!("a member gets a slot") };
+        let Some(mut new) = acquire(1, true) else { panic!("a member gets a slot") };
         assert!(is_closed(&mut old) && !is_closed(&mut new));
         drop(old);
         assert!(!is_closed(&mut new), "the end of the old connection does not close the new one");
-        let non_members: Vec<_> = (10..100).filter_map(|id| arrive(id, false)).collect();
+        let non_members: Vec<_> = (10..100).filter_map(|id| acquire(id, false)).collect();
         assert_eq!(non_members.len(), NON_MEMBERS_MAX);
-        assert!(arrive(2, true).is_some());
+        assert!(acquire(2, true).is_some());
     }
 }

@@ -8,7 +8,7 @@ use std::io;
 use tokio_rustls::rustls;
 
 use super::Channel;
-use super::hello::{Credentials, rejected};
+use super::handshake::{Credentials, rejected};
 use super::stream::{self, PeerStream};
 use crate::MemberId;
 use crate::config::tls::PeerTls;
@@ -28,7 +28,7 @@ impl Credentials {
         match self.connect_with_tls(address, to, channel, tls).await {
             Err(error) if tls.is_optional && error.kind() != io::ErrorKind::PermissionDenied => {
                 let stream = self.connect_without_tls(address, to, channel).await?;
-                tls.record_plain(to, &error.to_string());
+                tls.warn_plaintext(to, &error.to_string());
                 Ok(stream)
             }
             connected => connected.map_err(|error| explain(to, error)),
@@ -43,7 +43,7 @@ impl Credentials {
         tls: &PeerTls,
     ) -> io::Result<PeerStream> {
         let mut stream = stream::connect_with_tls(address, tls).await?;
-        self.introduce(&mut stream, to, channel).await.map(|()| stream)
+        self.handshake(&mut stream, to, channel).await.map(|()| stream)
     }
 
     async fn connect_without_tls(
@@ -53,7 +53,7 @@ impl Credentials {
         channel: Channel,
     ) -> io::Result<PeerStream> {
         let mut stream = stream::connect(address).await?;
-        self.introduce(&mut stream, to, channel).await.map(|()| stream)
+        self.handshake(&mut stream, to, channel).await.map(|()| stream)
     }
 }
 

@@ -13,9 +13,9 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::GroupId;
 
-const HEAD_BYTES: usize = 24;
+const HEADER_BYTES: usize = 24;
 /// The checksum covers the frame from here on.
-const CHECKED_FROM: usize = 8;
+const CHECKSUM_START: usize = 8;
 const VERSION: u8 = 1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,25 +35,25 @@ pub(crate) struct Frame {
 
 /// Appends a frame to `out`.
 pub(crate) fn put_frame(out: &mut BytesMut, group: GroupId, kind: FrameKind, request: u64, body: &Bytes) {
-    let mut head = [0; HEAD_BYTES];
-    let mut fields = &mut head[CHECKED_FROM..];
+    let mut header = [0; HEADER_BYTES];
+    let mut fields = &mut header[CHECKSUM_START..];
     fields.put_u32(group.0);
     fields.put_slice(&[kind as u8, VERSION, 0, 0]);
     fields.put_u64(request);
-    let crc = checksum(&head, body);
-    let mut fields = &mut head[..CHECKED_FROM];
-    fields.put_u32((HEAD_BYTES - 4 + body.len()) as u32);
+    let crc = checksum(&header, body);
+    let mut fields = &mut header[..CHECKSUM_START];
+    fields.put_u32((HEADER_BYTES - 4 + body.len()) as u32);
     fields.put_u32(crc);
-    out.extend_from_slice(&head);
+    out.extend_from_slice(&header);
     out.extend_from_slice(body);
 }
 
-fn checksum(head: &[u8; HEAD_BYTES], body: &[u8]) -> u32 {
-    crc32c::crc32c_append(crc32c::crc32c(&head[CHECKED_FROM..]), body)
+fn checksum(header: &[u8; HEADER_BYTES], body: &[u8]) -> u32 {
+    crc32c::crc32c_append(crc32c::crc32c(&header[CHECKSUM_START..]), body)
 }
 
-fn bad(what: impl Into<String>) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, what.into())
+fn invalid_data(message: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, message.into())
 }
 
 /// Reads the next frame, of at most `bytes_max`. Returns None if the connection ended between two frames.
@@ -64,22 +64,22 @@ pub(crate) async fn read_frame(
     input: &mut (impl AsyncRead + Unpin),
     bytes_max: usize,
 ) -> io::Result<Option<Frame>> {
-    let mut head = [0; HEAD_BYTES];
-    if input.read(&mut head[..1]).await? == 0 {
+    let mut header = [0; HEADER_BYTES];
+    if input.read(&mut header[..1]).await? == 0 {
         return Ok(None);
     }
-    input.read_exact(&mut head[1..]).await?;
+    input.read_exact(&mut header[1..]).await?;
     let (len, crc, group, [kind, version, _, _], request): (u32, u32, _, [u8; 4], _) =
-        borsh::from_slice(&head)?;
+        borsh::from_slice(&header)?;
     let len = len as usize;
-    if !(HEAD_BYTES - 4..=bytes_max).contains(&len) {
-        return Err(bad(format!("invalid frame length: {len} bytes")));
+    if !(HEADER_BYTES - 4..=bytes_max).contains(&len) {
+        return Err(invalid_data(format!("invalid frame length: {len} bytes")));
     }
     if version != VERSION {
-        return Err(bad(format!("frame version {version}; this program reads {VERSION}")));
+        return Err(invalid_data(format!("frame version {version}; this program reads {VERSION}")));
     }
     let mut body = BytesMut::new();
-    let mut missing = len + 4 - HEAD_BYTES;
+    let mut missing = len + 4 - HEADER_BYTES;
     // The buffer grows with the bytes that arrive, not with the announced length.
     while missing > 0 {
         body.reserve(missing.min(1 << 20));
@@ -89,13 +89,13 @@ pub(crate) async fn read_frame(
         }
         missing -= read;
     }
-    if checksum(&head, &body) != crc {
-        return Err(bad("a frame has the wrong checksum"));
+    if checksum(&header, &body) != crc {
+        return Err(invalid_data("a frame has the wrong checksum"));
     }
     let kind = match kind {
         1 => FrameKind::Request,
         2 => FrameKind::Response,
-        kind => return Err(bad(format!("unknown frame kind {kind}"))),
+        kind => return Err(invalid_data(format!("unknown frame kind {kind}"))),
     };
     Ok(Some(Frame { group, kind, request, body: body.freeze() }))
 }

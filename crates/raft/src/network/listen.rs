@@ -1,5 +1,5 @@
 //! The listening side of the transport. It checks each new connection, handles the requests for each group in
-//! the order in which they arrive, and passes byte streams on.
+//! the order in which they arrive, and dispatches byte streams.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,13 +16,13 @@ use tokio::sync::{Mutex, mpsc};
 use super::accept::Acceptor;
 use super::connection_limits::{ConnectionSlot, ConnectionSlots};
 use super::frame::{Frame, FrameKind, put_frame, read_frame};
-use super::hello::{Credentials, write_flushed};
+use super::handshake::{Credentials, write_flushed};
 use super::stream::{self, PeerStream, PeerWriter};
 use super::{Channel, PeerHandler};
 use crate::{MemberId, StreamHandler};
 
 /// How long a node may take to authenticate. That takes two round trips, and one more with TLS.
-const HELLO_TIMEOUT: Duration = Duration::from_secs(1);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How many requests for one group may wait on a connection before the others wait too.
 const GROUP_REQUESTS_MAX: usize = 16;
@@ -36,22 +36,22 @@ pub(crate) struct PeerListener {
     pub(crate) credentials: Credentials,
     pub(crate) peer_handler: PeerHandler,
     pub(crate) streams: Arc<dyn StreamHandler>,
-    pub(crate) lost: OnPeerLost,
+    pub(crate) on_peer_lost: OnPeerLost,
 }
 
 /// Accepts connections until the task is aborted.
-pub(crate) async fn listen(listener: TcpListener, reception: PeerListener) {
+pub(crate) async fn listen(listener: TcpListener, context: PeerListener) {
     let acceptor = Acceptor::new(listener, "a peer connection");
-    let places = Arc::new(ConnectionSlots::default());
+    let slots = Arc::new(ConnectionSlots::default());
     loop {
-        let (stream, reception) = (acceptor.next().await, reception.clone());
+        let (stream, context) = (acceptor.next().await, context.clone());
         // The address is only unknown if the connection has ended already.
         let address = stream.peer_addr().map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |peer| peer.ip());
-        let place = places.arrive(address);
+        let slot = slots.acquire(address);
         tokio::spawn(async move {
-            // Anybody who can reach the port can send anything, so panics are contained. That is safe because
-            // a connection shares no state with others and is closed after a panic.
-            match panics::contained_future(pin!(handle_connection(stream, place, reception))).await {
+            // The input is untrusted, so panics are contained. That is safe because a connection shares no
+            // state with others and is closed after a panic.
+            match panics::contained_future(pin!(handle_connection(stream, slot, context))).await {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => tracing::debug!("a peer connection ended: {error}"),
                 Err(id) => tracing::warn!("a peer connection was closed after an internal error; see {id}"),
@@ -64,32 +64,32 @@ pub(crate) async fn listen(listener: TcpListener, reception: PeerListener) {
 
 async fn handle_connection(
     stream: TcpStream,
-    mut place: ConnectionSlot,
-    reception: PeerListener,
+    mut slot: ConnectionSlot,
+    context: PeerListener,
 ) -> io::Result<()> {
-    if !place.wait.is_zero() {
+    if !slot.wait.is_zero() {
         tokio::select! {
-            () = tokio::time::sleep(place.wait) => {}
-            () = place.closed() => return Err(too_many()),
+            () = tokio::time::sleep(slot.wait) => {}
+            () = slot.closed() => return Err(superseded()),
         }
     }
     let (stream, from, channel) = tokio::select! {
-        greeted = tokio::time::timeout(HELLO_TIMEOUT, authenticate(stream, &reception.credentials)) => {
-            greeted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?
+        result = tokio::time::timeout(HANDSHAKE_TIMEOUT, authenticate(stream, &context.credentials)) => {
+            result.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?
         }
-        () = place.closed() => return Err(too_many()),
+        () = slot.closed() => return Err(superseded()),
     };
-    place.is_proven = true;
+    slot.is_authenticated = true;
     if channel == Channel::Stream {
-        reception.streams.accept(from, stream);
+        context.streams.accept(from, stream);
         return Ok(());
     }
-    if !place.promote(from, channel, reception.credentials.cluster_membership.is_member(from)) {
-        return Err(too_many());
+    if !slot.promote(from, channel, context.credentials.cluster_membership.is_member(from)) {
+        return Err(superseded());
     }
-    let done = serve_connection(stream, from, channel, &mut place, &reception).await;
+    let done = serve_connection(stream, from, channel, &mut slot, &context).await;
     if channel == Channel::Heartbeat {
-        (reception.lost)(from);
+        (context.on_peer_lost)(from);
     }
     done
 }
@@ -102,12 +102,12 @@ pub(super) async fn authenticate(
     let mut stream = stream::accept(stream, credentials.tls.as_ref()).await?;
     let (from, channel) = credentials.receive(&mut stream).await?;
     if let (Some(tls), PeerStream::Plain(_)) = (&credentials.tls, &stream) {
-        tls.record_plain(from, "the peer connected without TLS");
+        tls.warn_plaintext(from, "the peer connected without TLS");
     }
     Ok((stream, from, channel))
 }
 
-fn too_many() -> io::Error {
+fn superseded() -> io::Error {
     io::Error::new(io::ErrorKind::ConnectionAborted, "superseded by a newer connection")
 }
 
@@ -120,11 +120,11 @@ async fn serve_connection(
     stream: PeerStream,
     from: MemberId,
     channel: Channel,
-    place: &mut ConnectionSlot,
-    reception: &PeerListener,
+    slot: &mut ConnectionSlot,
+    context: &PeerListener,
 ) -> io::Result<()> {
     let (mut read, write) = stream::split(stream);
-    let (peer_handler, write) = (Arc::clone(&reception.peer_handler), Mutex::new(write));
+    let (peer_handler, write) = (Arc::clone(&context.peer_handler), Mutex::new(write));
     let handler =
         Arc::new(RequestHandler { from, peer_handler, unsent: parking_lot::Mutex::default(), write });
     let (mut first_group, mut groups) = (None, BTreeMap::new());
@@ -132,13 +132,13 @@ async fn serve_connection(
         // The connection is closed between two requests only, so that no request is left half done.
         let frame = tokio::select! {
             frame = read_frame(&mut read, channel.frame_bytes_max()) => frame?,
-            () = place.closed() => return Err(too_many()),
+            () = slot.closed() => return Err(superseded()),
         };
         let Some(frame) = frame else { return Ok(()) };
         if frame.kind != FrameKind::Request {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "expected a request, got a response"));
         }
-        if reception.credentials.cluster_membership.was_removed(from) {
+        if context.credentials.cluster_membership.was_removed(from) {
             // The peer learns the reason when it connects again.
             return Err(io::Error::new(
                 io::ErrorKind::PermissionDenied,

@@ -1,7 +1,7 @@
 //! The transport between nodes: requests and responses. Each kind of request has its own connection, to avoid
 //! head-of-line blocking.
 //!
-//! A connection begins with a [`hello`], in which both nodes prove that they belong to the cluster.
+//! A connection begins with a [`handshake`], in which both nodes prove that they belong to the cluster.
 //!
 //! [`Transport`] is the interface that consensus uses. Production uses [`tcp`](mod@tcp), and a simulation has
 //! its own.
@@ -10,9 +10,9 @@ mod accept;
 mod connection_limits;
 mod dial;
 pub(crate) mod frame;
-pub(crate) mod hello;
+pub(crate) mod handshake;
 #[cfg(test)]
-mod hello_tests;
+mod handshake_tests;
 pub(crate) mod listen;
 pub(crate) mod proof;
 mod rejections;
@@ -35,7 +35,7 @@ use crate::limits::{ENTRIES_FRAME_BYTES_MAX, SMALL_FRAME_BYTES_MAX, SNAPSHOT_FRA
 use crate::{GroupId, MemberId, NodeAddress};
 
 pub use self::accept::Acceptor;
-pub use self::hello::PEER_PROTOCOL_VERSION;
+pub use self::handshake::PEER_PROTOCOL_VERSION;
 pub use self::rejections::Rejections;
 pub use self::socket::TlsSocket;
 pub use self::stream::{MaybeTls, PeerStream};
@@ -109,16 +109,15 @@ pub trait Transport: Send + Sync + 'static {
     /// Sends a request to the member of its group on node `to`.
     fn call(&self, to: MemberId, channel: Channel, request: GroupRequest, ttl: Duration) -> CallFuture;
 
-    /// Returns whether other nodes can call this one. A simulated node can always be called.
-    fn can_be_called(&self) -> bool {
+    /// Returns whether this node accepts peer connections. Simulated nodes always do.
+    fn is_listening(&self) -> bool {
         true
     }
 
-    /// Tells the transport the address of a node, which may be new, before this node contacts it. A transport
-    /// that needs no addresses can ignore this.
-    fn meet(&self, _id: MemberId, _address: &NodeAddress) {}
+    /// Adds or updates a peer's address before it is contacted. A transport without addresses can ignore
+    /// this.
+    fn add_peer(&self, _id: MemberId, _address: &NodeAddress) {}
 
-    /// Tells the transport who the members of a group are now. It closes the connections to nodes that are in
-    /// no group.
-    fn keep(&self, _group: GroupId, _members: &BTreeMap<MemberId, NodeAddress>) {}
+    /// Updates the members of a group, and closes connections to nodes that are in no group.
+    fn set_members(&self, _group: GroupId, _members: &BTreeMap<MemberId, NodeAddress>) {}
 }

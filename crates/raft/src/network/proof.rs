@@ -7,8 +7,7 @@
 //! Over TLS, a proof also includes a channel binding, so a man in the middle cannot relay proofs, even with a
 //! certificate that both nodes accept.
 //!
-//! If neither node has a secret, the key is empty. Everybody can compute the HMAC then, and it is no more than
-//! a checksum.
+//! If neither node has a secret, the key is empty and the HMAC is only a checksum.
 
 use ring::hmac;
 use samyama_bytes::WriteBytes;
@@ -18,7 +17,7 @@ use super::stream::Binding;
 pub(crate) const NONCE_BYTES: usize = 32;
 pub(crate) const PROOF_BYTES: usize = 32;
 /// A domain separation prefix, so that a proof cannot be confused with another HMAC.
-const PURPOSE: &[u8] = b"samyama peer proof";
+const DOMAIN: &[u8] = b"samyama peer proof";
 
 pub(crate) type Nonce = [u8; NONCE_BYTES];
 pub(crate) type Proof = [u8; PROOF_BYTES];
@@ -29,58 +28,58 @@ pub(crate) enum HandshakeSide {
     /// The node that has opened the connection.
     Caller = 1,
     /// The node that was called.
-    Called = 2,
+    Callee = 2,
 }
 
 /// The handshake transcript before the first proof.
 #[derive(Clone, Debug)]
-pub(crate) struct Exchange {
+pub(crate) struct Transcript {
     pub(crate) version: u16,
     /// Whether the proof has to be made with a secret.
-    pub(crate) is_proof_wanted: bool,
+    pub(crate) requires_proof: bool,
     pub(crate) caller: Nonce,
-    pub(crate) called: Nonce,
+    pub(crate) callee: Nonce,
     /// Ties the proof to one TLS connection. None without TLS.
     pub(crate) binding: Option<Binding>,
 }
 
-impl Exchange {
+impl Transcript {
     /// Returns the proof of one side for `message`, which is everything that this side sends besides its nonce.
     pub(crate) fn prove(&self, key: &hmac::Key, side: HandshakeSide, message: &[&[u8]]) -> Proof {
         let mut proof = [0; PROOF_BYTES];
-        proof.copy_from_slice(hmac::sign(key, &self.text(side, message)).as_ref());
+        proof.copy_from_slice(hmac::sign(key, &self.encode(side, message)).as_ref());
         proof
     }
 
     /// Verifies that side's proof for `message` in constant time.
-    pub(crate) fn is_proven(
+    pub(crate) fn verify(
         &self,
         key: &hmac::Key,
         side: HandshakeSide,
         message: &[&[u8]],
         proof: &[u8],
     ) -> bool {
-        hmac::verify(key, &self.text(side, message), proof).is_ok()
+        hmac::verify(key, &self.encode(side, message), proof).is_ok()
     }
 
-    fn text(&self, side: HandshakeSide, message: &[&[u8]]) -> Vec<u8> {
-        let mut text = PURPOSE.to_vec();
-        text.put_u16(self.version);
-        text.put_u8(side as u8);
-        text.put_u8(u8::from(self.is_proof_wanted));
-        text.put_slice(&self.caller);
-        text.put_slice(&self.called);
+    fn encode(&self, side: HandshakeSide, message: &[&[u8]]) -> Vec<u8> {
+        let mut bytes = DOMAIN.to_vec();
+        bytes.put_u16(self.version);
+        bytes.put_u8(side as u8);
+        bytes.put_u8(u8::from(self.requires_proof));
+        bytes.put_slice(&self.caller);
+        bytes.put_slice(&self.callee);
         for part in message {
-            text.put_borsh(part);
+            bytes.put_borsh(part);
         }
         if let Some(binding) = &self.binding {
-            text.put_borsh(&&binding[..]);
+            bytes.put_borsh(&&binding[..]);
         }
-        text
+        bytes
     }
 }
 
 /// Returns the key that is used when there is no secret.
-pub(crate) fn open_key() -> hmac::Key {
+pub(crate) fn empty_key() -> hmac::Key {
     hmac::Key::new(hmac::HMAC_SHA256, b"")
 }

@@ -14,45 +14,45 @@ const ADDRESSES_MAX: usize = 10_000;
 /// Recently rejected connections.
 pub struct Rejections {
     /// The wait for each rejection from the same address in the current window and the one before it.
-    wait_each: Duration,
-    wait_max: Duration,
-    began: Instant,
-    present: HashMap<IpAddr, u32>,
-    before: HashMap<IpAddr, u32>,
+    delay_step: Duration,
+    delay_max: Duration,
+    window_start: Instant,
+    current: HashMap<IpAddr, u32>,
+    previous: HashMap<IpAddr, u32>,
 }
 
 impl Rejections {
-    /// Makes a connection wait for `wait_each` times the number of rejections, and at most for `wait_max`.
-    pub fn new(wait_each: Duration, wait_max: Duration) -> Self {
-        let (present, before) = Default::default();
-        Self { wait_each, wait_max, began: Instant::now(), present, before }
+    /// Makes a connection wait for `delay_step` times the number of rejections, and at most for `delay_max`.
+    pub fn new(delay_step: Duration, delay_max: Duration) -> Self {
+        let (current, previous) = Default::default();
+        Self { delay_step, delay_max, window_start: Instant::now(), current, previous }
     }
 
     /// Records that a connection from this address was rejected.
     pub fn record(&mut self, address: IpAddr, now: Instant) {
-        self.turn(now);
-        *self.present.entry(address).or_default() += 1;
+        self.rotate(now);
+        *self.current.entry(address).or_default() += 1;
     }
 
     /// Returns how long a new connection has to wait before it is read.
     pub fn wait(&mut self, address: IpAddr, now: Instant) -> Duration {
-        self.turn(now);
+        self.rotate(now);
         let count = |window: &HashMap<IpAddr, u32>| window.get(&address).copied().unwrap_or(0);
-        let rejected = count(&self.present).saturating_add(count(&self.before));
-        self.wait_each.saturating_mul(rejected).min(self.wait_max)
+        let rejected = count(&self.current).saturating_add(count(&self.previous));
+        self.delay_step.saturating_mul(rejected).min(self.delay_max)
     }
 
     /// Begins a new window if the current one is over.
-    fn turn(&mut self, now: Instant) {
-        let age = now.saturating_duration_since(self.began);
-        if age < WINDOW && self.present.len() < ADDRESSES_MAX {
+    fn rotate(&mut self, now: Instant) {
+        let age = now.saturating_duration_since(self.window_start);
+        if age < WINDOW && self.current.len() < ADDRESSES_MAX {
             return;
         }
-        self.before = std::mem::take(&mut self.present);
+        self.previous = std::mem::take(&mut self.current);
         if age >= 2 * WINDOW {
-            self.before.clear();
+            self.previous.clear();
         }
-        self.began = now;
+        self.window_start = now;
     }
 }
 
@@ -64,18 +64,18 @@ mod tests {
 
     #[test]
     fn repeated_rejections_throttle_an_address_temporarily() {
-        let wait_max = Duration::from_millis(50);
-        let mut rejections = Rejections::new(Duration::from_micros(100), wait_max);
+        let delay_max = Duration::from_millis(50);
+        let mut rejections = Rejections::new(Duration::from_micros(100), delay_max);
         let at = |last| IpAddr::V4(Ipv4Addr::new(10, 0, 0, last));
-        let began = rejections.began;
-        assert_eq!(rejections.wait(at(1), began), Duration::ZERO);
-        (0..30).for_each(|_| rejections.record(at(1), began));
-        assert_eq!(rejections.wait(at(1), began), Duration::from_millis(3));
-        assert_eq!(rejections.wait(at(2), began), Duration::ZERO, "others do not wait");
-        assert_eq!(rejections.wait(at(1), began + WINDOW), Duration::from_millis(3));
-        assert_eq!(rejections.wait(at(1), began + 2 * WINDOW), Duration::ZERO);
-        (0..100_000).for_each(|_| rejections.record(at(1), began + 2 * WINDOW));
-        assert_eq!(rejections.wait(at(1), began + 2 * WINDOW), wait_max);
-        assert_eq!(rejections.wait(at(1), began + 9 * WINDOW), Duration::ZERO);
+        let window_start = rejections.window_start;
+        assert_eq!(rejections.wait(at(1), window_start), Duration::ZERO);
+        (0..30).for_each(|_| rejections.record(at(1), window_start));
+        assert_eq!(rejections.wait(at(1), window_start), Duration::from_millis(3));
+        assert_eq!(rejections.wait(at(2), window_start), Duration::ZERO, "others do not wait");
+        assert_eq!(rejections.wait(at(1), window_start + WINDOW), Duration::from_millis(3));
+        assert_eq!(rejections.wait(at(1), window_start + 2 * WINDOW), Duration::ZERO);
+        (0..100_000).for_each(|_| rejections.record(at(1), window_start + 2 * WINDOW));
+        assert_eq!(rejections.wait(at(1), window_start + 2 * WINDOW), delay_max);
+        assert_eq!(rejections.wait(at(1), window_start + 9 * WINDOW), Duration::ZERO);
     }
 }

@@ -18,11 +18,11 @@ use parking_lot::Mutex;
 use ring::hmac;
 use samyama_base::log_throttle::LogThrottle;
 
-use super::proof::open_key;
+use super::proof::empty_key;
 use crate::{MemberId, NodeConfig};
 
 /// How often the file is reloaded.
-const READ_EVERY: Duration = Duration::from_secs(2);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
 /// A secret consists of at least 32 random bytes. As text in base64 these are at least 43 characters.
 const SECRET_BYTES_MIN: usize = 32;
 const SECRET_CHARACTERS_MIN: usize = 43;
@@ -38,13 +38,13 @@ pub(crate) struct SecretKeys {
 
 impl SecretKeys {
     /// Returns the key with which this node authenticates. None if it has no secret.
-    pub(crate) fn own(&self) -> Option<&hmac::Key> {
+    pub(crate) fn primary(&self) -> Option<&hmac::Key> {
         self.keys.first()
     }
 
     /// Returns the keys that are accepted for a connection: the secrets, or the empty key.
-    pub(crate) fn accepted(&self, is_proof_wanted: bool) -> Vec<hmac::Key> {
-        if is_proof_wanted { self.keys.clone() } else { vec![open_key()] }
+    pub(crate) fn accepted(&self, requires_proof: bool) -> Vec<hmac::Key> {
+        if requires_proof { self.keys.clone() } else { vec![empty_key()] }
     }
 }
 
@@ -80,7 +80,7 @@ impl Secrets {
     }
 
     #[cfg(test)]
-    pub(crate) fn of(secrets: &[&str], allow_unauthenticated: bool) -> Arc<Secrets> {
+    pub(crate) fn new(secrets: &[&str], allow_unauthenticated: bool) -> Arc<Secrets> {
         let keys = secrets.iter().map(|secret| hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()));
         let keys = SecretKeys { keys: keys.collect(), content: Vec::new() };
         Arc::new(Secrets {
@@ -119,7 +119,7 @@ impl Secrets {
     pub(crate) async fn watch(self: Arc<Self>) {
         let Some(file) = self.file.clone() else { return };
         loop {
-            tokio::time::sleep(READ_EVERY).await;
+            tokio::time::sleep(RELOAD_INTERVAL).await;
             let path = file.clone();
             match tokio::task::spawn_blocking(move || read(&path)).await {
                 Ok(Ok(keys)) => self.replace(keys),
@@ -146,14 +146,14 @@ impl Secrets {
 }
 
 fn read(path: &Path) -> io::Result<SecretKeys> {
-    let reject = |why: String| {
-        let text = format!("cluster.secret_file = {}: {why}", path.display());
+    let reject = |reason: String| {
+        let text = format!("cluster.secret_file = {}: {reason}", path.display());
         io::Error::new(io::ErrorKind::InvalidInput, text)
     };
     let file = File::open(path).map_err(|error| reject(error.to_string()))?;
-    let about = file.metadata().map_err(|error| reject(error.to_string()))?;
-    let me = rustix::process::geteuid().as_raw();
-    if is_open_to_others(about.mode(), about.uid(), me) {
+    let metadata = file.metadata().map_err(|error| reject(error.to_string()))?;
+    let uid = rustix::process::geteuid().as_raw();
+    if is_open_to_others(metadata.mode(), metadata.uid(), uid) {
         return Err(reject("other users can read or change this file: run `chmod 600` on it".into()));
     }
     let mut content = Vec::new();
@@ -164,8 +164,8 @@ fn read(path: &Path) -> io::Result<SecretKeys> {
 
 /// Returns whether users other than the owner may read or change the file. A file that belongs to root may be
 /// readable by its group, because Kubernetes gives secrets to processes of other users in this way.
-fn is_open_to_others(mode: u32, owner: u32, me: u32) -> bool {
-    let forbidden = if owner == 0 && me != 0 { 0o037 } else { 0o077 };
+fn is_open_to_others(mode: u32, owner: u32, uid: u32) -> bool {
+    let forbidden = if owner == 0 && uid != 0 { 0o037 } else { 0o077 };
     mode & forbidden != 0
 }
 
@@ -200,25 +200,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_lines_of_text_or_one_file_of_bytes() {
+    fn text_and_binary_secret_files_are_parsed() {
         let (a, b) = ("a".repeat(44), "b".repeat(44));
         let both = vec![a.clone().into_bytes(), b.clone().into_bytes()];
         assert_eq!(parse(format!("{a}\n\n  {b}\r\n").as_bytes()).unwrap(), both);
         assert_eq!(parse(&[0xFF; 32]).unwrap(), vec![vec![0xFF; 32]]);
-        for (content, why) in [
+        for (content, reason) in [
             (b"".to_vec(), "no secret"),
             (b"\n \n".to_vec(), "no secret"),
             (format!("{a}\nsesame").into_bytes(), "secret 2 is too short"),
             (vec![0xFF; 31], "at least 32 random bytes"),
         ] {
             let failure = parse(&content).unwrap_err();
-            assert!(failure.contains(why), "{failure}");
+            assert!(failure.contains(reason), "{failure}");
         }
     }
 
     #[test]
-    fn only_the_owner_may_read_the_file_or_the_group_of_a_file_of_root() {
-        for (mode, owner, me, is_open) in [
+    fn group_read_access_is_allowed_only_for_root_owned_files() {
+        for (mode, owner, uid, is_open) in [
             (0o100_600, 1000, 1000, false),
             (0o100_400, 0, 0, false),
             (0o100_640, 1000, 1000, true),
@@ -228,7 +228,7 @@ mod tests {
             (0o100_444, 0, 1000, true),
             (0o100_440, 0, 0, true),
         ] {
-            assert_eq!(is_open_to_others(mode, owner, me), is_open, "{mode:o} of {owner} read by {me}");
+            assert_eq!(is_open_to_others(mode, owner, uid), is_open, "{mode:o} of {owner} read by {uid}");
         }
     }
 }

@@ -19,7 +19,7 @@ use super::socket::TlsSocket;
 use crate::config::tls::PeerTls;
 use crate::types::MemberId;
 
-/// The first byte of a TLS handshake. Without TLS, the first byte is that of the hello.
+/// The first byte of a TLS handshake. Without TLS, the connection starts with the hello.
 const TLS: u8 = 0x16;
 /// The exporter label for a [`Binding`] (RFC 9266).
 const BINDING: &[u8] = b"EXPORTER-Channel-Binding";
@@ -44,7 +44,7 @@ pub(crate) type PeerWriter = MaybeTls<OwnedWriteHalf, WriteHalf<Box<TlsStream<Tl
 pub(crate) type Binding = [u8; 32];
 
 /// A stream that supports the peer handshake.
-pub(crate) trait HelloStream: AsyncRead + AsyncWrite + Unpin {
+pub(crate) trait HandshakeStream: AsyncRead + AsyncWrite + Unpin {
     /// Returns None for a plaintext stream.
     fn binding(&self) -> io::Result<Option<Binding>> {
         Ok(None)
@@ -107,7 +107,7 @@ where
     };
     let encrypted =
         scoped_task::run_on(&tls.runtime, handshake).await.ok_or(io::ErrorKind::Interrupted)??;
-    PeerStream::Tls(Box::new(encrypted)).move_here()
+    PeerStream::Tls(Box::new(encrypted)).move_to_current_runtime()
 }
 
 impl PeerStream {
@@ -121,7 +121,7 @@ impl PeerStream {
 
     /// Registers the stream with the runtime of the caller. Until then, the runtime on which it was opened
     /// wakes its waiters.
-    pub fn move_here(self) -> io::Result<Self> {
+    pub fn move_to_current_runtime(self) -> io::Result<Self> {
         match self {
             MaybeTls::Plain(stream) => Ok(MaybeTls::Plain(TcpStream::from_std(stream.into_std()?)?)),
             MaybeTls::Tls(mut stream) => {
@@ -135,7 +135,7 @@ impl PeerStream {
     }
 }
 
-impl HelloStream for PeerStream {
+impl HandshakeStream for PeerStream {
     fn binding(&self) -> io::Result<Option<Binding>> {
         fn export<D>(connection: &ConnectionCommon<D>) -> io::Result<Option<Binding>> {
             let binding = connection.export_keying_material([0; 32], BINDING, None);

@@ -4,9 +4,9 @@
 //! Each connection is a task with a queue. It connects when there is something to send. While it cannot
 //! connect, requests fail immediately, so that openraft decides when to try again.
 //!
-//! A connection is closed when a request on it stays unanswered and the peer is silent on all other
+//! A connection is closed when a request on it gets no response and the peer is silent on all other
 //! connections too. After the network was interrupted, the next request then opens a new connection instead
-//! of waiting for TCP's back-off. A peer with a slow disk, or one that takes long to read a snapshot, is not
+//! of waiting for TCP's back-off. A peer with a slow disk, or one that is slow to read a snapshot, is not
 //! silent as long as it acknowledges heartbeats.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -23,18 +23,18 @@ use samyama_base::panics;
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::frame::{FrameKind, put_frame, read_frame};
-use super::hello::{Credentials, write_flushed};
+use super::handshake::{Credentials, write_flushed};
 use super::stream::{self, PeerReader, PeerStream, PeerWriter};
 use super::{CallError, CallFuture, Channel, GroupRequest, Transport};
 use crate::limits::{REQUESTS_QUEUED_MAX, SMALL_FRAME_BYTES_MAX};
 use crate::{GroupId, MemberId, NodeAddress};
 
 /// The pause after a failed connection, before the next attempt.
-const REDIAL_AFTER: Duration = Duration::from_millis(20);
-/// A connection with an unanswered request is closed after this time even if the peer replies on other
+const REDIAL_DELAY: Duration = Duration::from_millis(20);
+/// A connection with an outstanding request is closed after this time even if the peer replies on other
 /// connections, because only this one may have been interrupted. It is longer than any request waits for its
 /// response.
-const CHANNEL_SILENCE_MAX: Duration = Duration::from_secs(70);
+const CHANNEL_TIMEOUT: Duration = Duration::from_secs(70);
 /// How often a connection checks whether the peer is silent.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -59,7 +59,7 @@ pub(crate) struct TcpTransport {
     /// See [`TcpTransport::new`].
     timeout: Duration,
     peers: Mutex<BTreeMap<MemberId, Link>>,
-    /// The members of each group, from the last call to `keep`.
+    /// The members of each group, from the last call to `set_members`.
     members: Mutex<BTreeMap<GroupId, BTreeSet<MemberId>>>,
     /// Whether this node listens for peers.
     is_listening: AtomicBool,
@@ -68,15 +68,15 @@ pub(crate) struct TcpTransport {
 /// The connections to one peer.
 struct Link {
     addresses: Addresses,
-    heard: Arc<LastContact>,
+    contact: Arc<LastContact>,
     /// The queue of each connection. A connection ends when its queue is dropped.
     connections: BTreeMap<Channel, mpsc::Sender<QueuedCall>>,
 }
 
 impl Link {
-    fn to(addresses: Addresses) -> Self {
-        let heard = Arc::new(LastContact { began: Instant::now(), last_ms: AtomicU64::new(0) });
-        Link { addresses, heard, connections: BTreeMap::new() }
+    fn new(addresses: Addresses) -> Self {
+        let contact = Arc::new(LastContact { started: Instant::now(), last_ms: AtomicU64::new(0) });
+        Link { addresses, contact, connections: BTreeMap::new() }
     }
 }
 
@@ -85,7 +85,7 @@ impl Link {
 struct Addresses(Vec<String>);
 
 impl Addresses {
-    /// Connects and introduces this node. Returns the error of the last address if none works.
+    /// Connects and performs the handshake. Returns the error of the last address if none works.
     async fn connect(
         &self,
         credentials: &Credentials,
@@ -113,20 +113,20 @@ impl std::fmt::Display for Addresses {
 
 /// When a peer last responded, on any of its connections.
 struct LastContact {
-    began: Instant,
+    started: Instant,
     last_ms: AtomicU64,
 }
 
 impl LastContact {
     fn now_ms(&self) -> u64 {
-        self.began.elapsed().as_millis() as u64
+        self.started.elapsed().as_millis() as u64
     }
 
-    fn note(&self) {
+    fn touch(&self) {
         self.last_ms.store(self.now_ms(), Ordering::Relaxed);
     }
 
-    fn silent_ms(&self) -> u64 {
+    fn elapsed_ms(&self) -> u64 {
         self.now_ms().saturating_sub(self.last_ms.load(Ordering::Relaxed))
     }
 }
@@ -134,9 +134,10 @@ impl LastContact {
 impl TcpTransport {
     /// Creates a transport without connections.
     ///
-    /// `timeout` is how long connecting may take, including the hello (three round trips, and one more with
-    /// TLS). It is also how long a peer that owes a response may be silent on all connections. Both need more
-    /// time over longer distances, like an election, so the caller passes the longest election timeout.
+    /// `timeout` is how long connecting may take, including the handshake (three round trips, and one more
+    /// with TLS). It is also how long a peer with an outstanding request may be silent on all connections.
+    /// Both need more time over longer distances, like an election, so the caller passes the longest election
+    /// timeout.
     pub(crate) fn new(
         credentials: Credentials,
         dial: BTreeMap<MemberId, String>,
@@ -154,7 +155,7 @@ impl TcpTransport {
         self.is_listening.store(true, Ordering::Relaxed);
     }
 
-    fn addresses_of(&self, id: MemberId, address: &NodeAddress) -> Addresses {
+    fn peer_addresses(&self, id: MemberId, address: &NodeAddress) -> Addresses {
         if let Some(address) = self.dial.get(&id) {
             return Addresses(vec![address.clone()]);
         }
@@ -170,13 +171,13 @@ impl TcpTransport {
             return Some(queue.clone());
         }
         let (sender, receiver) = mpsc::channel(REQUESTS_QUEUED_MAX);
-        let (addresses, heard) = (link.addresses.clone(), Arc::clone(&link.heard));
+        let (addresses, contact) = (link.addresses.clone(), Arc::clone(&link.contact));
         let connection = ConnectionTask {
             credentials: self.credentials.clone(),
             to,
             channel,
             addresses,
-            heard,
+            contact,
             timeout: self.timeout,
             rejected: Mutex::default(),
             has_timed_out: AtomicBool::new(false),
@@ -192,8 +193,8 @@ impl TcpTransport {
         let addresses = self.peers.lock().get(&peer).map(|link| link.addresses.clone());
         let Some(Addresses(addresses)) = addresses else { return false };
         for address in addresses {
-            let dialled = tokio::time::timeout(self.timeout, stream::connect(&address)).await;
-            if !matches!(dialled, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused) {
+            let dialed = tokio::time::timeout(self.timeout, stream::connect(&address)).await;
+            if !matches!(dialed, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused) {
                 return false;
             }
         }
@@ -215,26 +216,26 @@ impl TcpTransport {
 }
 
 impl Transport for TcpTransport {
-    fn can_be_called(&self) -> bool {
+    fn is_listening(&self) -> bool {
         self.is_listening.load(Ordering::Relaxed)
     }
 
-    fn meet(&self, id: MemberId, address: &NodeAddress) {
+    fn add_peer(&self, id: MemberId, address: &NodeAddress) {
         if id == self.credentials.cluster_membership.identity().node {
             return;
         }
-        let addresses = self.addresses_of(id, address);
+        let addresses = self.peer_addresses(id, address);
         let mut peers = self.peers.lock();
         if peers.get(&id).is_none_or(|link| link.addresses != addresses) {
-            peers.insert(id, Link::to(addresses));
+            peers.insert(id, Link::new(addresses));
         }
     }
 
-    fn keep(&self, group: GroupId, members: &BTreeMap<MemberId, NodeAddress>) {
+    fn set_members(&self, group: GroupId, members: &BTreeMap<MemberId, NodeAddress>) {
         for (id, address) in members {
             // The log of another group may have older addresses, for example because its database was stopped.
             if group == GroupId::SYSTEM || !self.peers.lock().contains_key(id) {
-                self.meet(*id, address);
+                self.add_peer(*id, address);
             }
         }
         let mut all = self.members.lock();
@@ -267,7 +268,7 @@ struct ConnectionTask {
     to: MemberId,
     channel: Channel,
     addresses: Addresses,
-    heard: Arc<LastContact>,
+    contact: Arc<LastContact>,
     timeout: Duration,
     /// The last rejection that was logged. A peer that repeats the same rejection is reported once.
     rejected: Mutex<String>,
@@ -286,39 +287,40 @@ struct Pending {
 #[derive(Default)]
 struct Calls {
     open: HashMap<u64, oneshot::Sender<Result<Bytes, CallError>>>,
-    /// The time since which the peer has owed a response on this connection. It stays set when a caller gives
-    /// up, because the peer still owes the response.
-    owed_since: Option<Instant>,
+    /// When the wait for the next response started. It stays set after a caller times out, because the
+    /// response is still outstanding.
+    pending_since: Option<Instant>,
 }
 
 impl Pending {
-    fn ask(&self, number: u64, response: oneshot::Sender<Result<Bytes, CallError>>) {
+    fn register(&self, number: u64, response: oneshot::Sender<Result<Bytes, CallError>>) {
         let mut calls = self.calls.lock();
         calls.open.insert(number, response);
-        calls.owed_since.get_or_insert_with(Instant::now);
+        calls.pending_since.get_or_insert_with(Instant::now);
     }
 
     fn respond(&self, number: u64, body: Bytes) {
         let mut calls = self.calls.lock();
-        let asker = calls.open.remove(&number);
-        calls.owed_since = (!calls.open.is_empty()).then(Instant::now);
-        if let Some(asker) = asker {
-            drop(asker.send(Ok(body)));
+        let caller = calls.open.remove(&number);
+        calls.pending_since = (!calls.open.is_empty()).then(Instant::now);
+        if let Some(caller) = caller {
+            drop(caller.send(Ok(body)));
         }
     }
 
     /// Returns whether the connection must be closed because the peer is silent. Also removes requests whose
     /// callers have stopped waiting, so that they do not accumulate.
-    fn is_silent(&self, heard: &LastContact, timeout: Duration) -> bool {
+    fn is_silent(&self, contact: &LastContact, timeout: Duration) -> bool {
         let mut calls = self.calls.lock();
-        calls.open.retain(|_, asker| !asker.is_closed());
-        let Some(owed) = calls.owed_since.map(|since| since.elapsed()) else { return false };
-        owed > CHANNEL_SILENCE_MAX || (owed > timeout && u128::from(heard.silent_ms()) > timeout.as_millis())
+        calls.open.retain(|_, caller| !caller.is_closed());
+        let Some(waited) = calls.pending_since.map(|since| since.elapsed()) else { return false };
+        waited > CHANNEL_TIMEOUT
+            || (waited > timeout && u128::from(contact.elapsed_ms()) > timeout.as_millis())
     }
 
-    fn fail_all(&self, why: &str) {
+    fn fail_all(&self, reason: &str) {
         for (_, response) in self.calls.lock().open.drain() {
-            drop(response.send(Err(CallError::Broken(why.to_owned()))));
+            drop(response.send(Err(CallError::Broken(reason.to_owned()))));
         }
     }
 }
@@ -330,7 +332,7 @@ impl ConnectionTask {
             // next request connects again.
             if let Err(id) = panics::contained_future(pin!(self.serve_connection(first, &mut queue))).await {
                 tracing::warn!(peer = self.to, "reconnecting after an internal error; see {id}");
-                tokio::time::sleep(REDIAL_AFTER).await;
+                tokio::time::sleep(REDIAL_DELAY).await;
             }
         }
     }
@@ -338,11 +340,11 @@ impl ConnectionTask {
     /// Connects, and serves requests until the connection ends.
     async fn serve_connection(&self, first: QueuedCall, queue: &mut mpsc::Receiver<QueuedCall>) {
         let factor = if self.has_timed_out.load(Ordering::Relaxed) { CONNECT_TIMEOUT_FACTOR } else { 1 };
-        let dialled =
+        let dialed =
             self.addresses.connect(&self.credentials, self.to, self.channel, self.timeout * factor).await;
-        let has_timed_out = dialled.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::TimedOut);
+        let has_timed_out = dialed.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::TimedOut);
         self.has_timed_out.store(has_timed_out, Ordering::Relaxed);
-        match dialled {
+        match dialed {
             Ok(stream) => {
                 if let Err(error) = self.exchange(stream, first, queue).await {
                     tracing::debug!(peer = self.to, channel = ?self.channel, "peer connection ended: {error}");
@@ -358,7 +360,7 @@ impl ConnectionTask {
         if error.kind() == io::ErrorKind::PermissionDenied
             && std::mem::replace(&mut *self.rejected.lock(), text.clone()) != text
         {
-            // This lasts until an operator acts, so it has to be in the log at every level.
+            // This persists until an operator intervenes, so it is logged as an error.
             tracing::error!(
                 peer = self.to,
                 "node {} at {} rejected this node: {error}",
@@ -377,7 +379,7 @@ impl ConnectionTask {
         while let Ok(call) = queue.try_recv() {
             drop(call.response.send(Err(failure.clone())));
         }
-        tokio::time::sleep(REDIAL_AFTER).await;
+        tokio::time::sleep(REDIAL_DELAY).await;
     }
 
     async fn exchange(
@@ -388,13 +390,13 @@ impl ConnectionTask {
     ) -> io::Result<()> {
         let (read, mut write) = stream::split(stream);
         let pending = Arc::new(Pending::default());
-        let reader = tokio::spawn(read_responses(read, Arc::clone(&pending), Arc::clone(&self.heard)));
+        let reader = tokio::spawn(read_responses(read, Arc::clone(&pending), Arc::clone(&self.contact)));
         // This is created outside the loop, so that a busy connection is checked too.
         let mut ticker = tokio::time::interval(POLL_INTERVAL);
         ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let (mut number, mut buffer, mut next) = (0_u64, BytesMut::new(), Some(first));
         let result = loop {
-            failpoints::pass(Failpoint::PeerConnection);
+            failpoints::hit(Failpoint::PeerConnection);
             buffer.clear();
             // All requests that have queued are sent with one write.
             while let Some(call) = next.take() {
@@ -408,7 +410,7 @@ impl ConnectionTask {
                         number,
                         &call.request.bytes,
                     );
-                    pending.ask(number, call.response);
+                    pending.register(number, call.response);
                 }
                 if buffer.len() < 1 << 20 {
                     next = queue.try_recv().ok();
@@ -422,7 +424,7 @@ impl ConnectionTask {
             tokio::select! {
                 biased;
                 () = pending.broken.notified() => break Err(io::ErrorKind::ConnectionReset.into()),
-                _ = ticker.tick() => if pending.is_silent(&self.heard, self.timeout) {
+                _ = ticker.tick() => if pending.is_silent(&self.contact, self.timeout) {
                     break Err(io::Error::new(io::ErrorKind::TimedOut, "the peer stopped responding"));
                 },
                 call = queue.recv() => match call {
@@ -450,7 +452,7 @@ impl ConnectionTask {
             tokio::select! {
                 biased;
                 written = &mut writing => return written,
-                _ = ticker.tick() => if pending.is_silent(&self.heard, self.timeout) {
+                _ = ticker.tick() => if pending.is_silent(&self.contact, self.timeout) {
                     return Err(io::Error::new(io::ErrorKind::TimedOut, "the peer stopped responding"));
                 },
             }
@@ -458,20 +460,20 @@ impl ConnectionTask {
     }
 }
 
-async fn read_responses(read: PeerReader, pending: Arc<Pending>, heard: Arc<LastContact>) {
+async fn read_responses(read: PeerReader, pending: Arc<Pending>, contact: Arc<LastContact>) {
     // All callers get an error and the connection is closed, even after a panic.
-    let why = panics::contained_future(pin!(take_responses(read, &pending, &heard))).await;
-    let why = why.unwrap_or_else(|id| format!("internal error; see {id}"));
-    pending.fail_all(&why);
+    let reason = panics::contained_future(pin!(dispatch_responses(read, &pending, &contact))).await;
+    let reason = reason.unwrap_or_else(|id| format!("internal error; see {id}"));
+    pending.fail_all(&reason);
     pending.broken.notify_one();
 }
 
 /// Reads responses until the connection ends. Returns the reason why it ended.
-async fn take_responses(mut read: PeerReader, pending: &Pending, heard: &LastContact) -> String {
+async fn dispatch_responses(mut read: PeerReader, pending: &Pending, contact: &LastContact) -> String {
     loop {
         match read_frame(&mut read, SMALL_FRAME_BYTES_MAX).await {
             Ok(Some(frame)) if frame.kind == FrameKind::Response => {
-                heard.note();
+                contact.touch();
                 pending.respond(frame.request, frame.body);
             }
             Ok(Some(_)) => return "expected a response from the peer, got a request".to_owned(),

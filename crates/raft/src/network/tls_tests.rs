@@ -13,8 +13,8 @@ use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 
 use super::Channel;
-use super::hello::{Credentials, write_flushed};
-use super::hello_tests::node;
+use super::handshake::{Credentials, write_flushed};
+use super::handshake_tests::node;
 use super::listen::authenticate;
 use super::stream::{self, PeerStream};
 use crate::MemberId;
@@ -33,7 +33,7 @@ fn tls(ca: &Issued, is_optional: bool) -> PeerTls {
     let certificates = Certificates::load(Files {
         certificate: write("certificate", &issued.certificate),
         key: write("key", &issued.key),
-        ca_file: Some(write("authority", &ca.certificate)),
+        ca_file: Some(write("ca", &ca.certificate)),
     });
     let configurations = watch::Sender::new(certificates.unwrap().peer_tls().unwrap());
     PeerTls::new(is_optional, configurations.subscribe(), Handle::current())
@@ -44,10 +44,10 @@ fn member(id: MemberId, tls: Option<PeerTls>) -> Credentials {
 }
 
 /// Accepts connections until one completes the handshake, and returns that one.
-async fn serve(listener: TcpListener, called: Credentials) -> PeerStream {
+async fn serve(listener: TcpListener, callee: Credentials) -> PeerStream {
     loop {
         let (stream, _) = listener.accept().await.unwrap();
-        if let Ok((stream, from, Channel::Append)) = authenticate(stream, &called).await {
+        if let Ok((stream, from, Channel::Append)) = authenticate(stream, &callee).await {
             assert_eq!(from, 1);
             return stream;
         }
@@ -55,10 +55,10 @@ async fn serve(listener: TcpListener, called: Credentials) -> PeerStream {
 }
 
 /// Lets node 1 call node 2. Returns both ends of the connection.
-async fn call(caller: Option<PeerTls>, called: Option<PeerTls>) -> io::Result<(PeerStream, PeerStream)> {
+async fn call(caller: Option<PeerTls>, callee: Option<PeerTls>) -> io::Result<(PeerStream, PeerStream)> {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let serving = tokio::spawn(serve(listener, member(2, called)));
+    let serving = tokio::spawn(serve(listener, member(2, callee)));
     match member(1, caller).connect(&address, 2, Channel::Append).await {
         Ok(stream) => Ok((stream, serving.await.unwrap())),
         Err(error) => {
@@ -69,10 +69,10 @@ async fn call(caller: Option<PeerTls>, called: Option<PeerTls>) -> io::Result<(P
 }
 
 #[tokio::test]
-async fn nodes_use_tls_if_both_can_and_never_leave_it_out_where_it_is_required() {
+async fn tls_is_used_if_both_nodes_support_it_and_enforced_if_required() {
     let ca = make_ca("the cluster", 1).unwrap();
     let (off, optional, required) = (None, Some(tls(&ca, true)), Some(tls(&ca, false)));
-    for (caller, called, is_encrypted) in [
+    for (caller, callee, is_encrypted) in [
         (&off, &off, Some(false)),
         (&off, &optional, Some(false)),
         (&off, &required, None),
@@ -83,13 +83,13 @@ async fn nodes_use_tls_if_both_can_and_never_leave_it_out_where_it_is_required()
         (&required, &optional, Some(true)),
         (&required, &required, Some(true)),
     ] {
-        let connected = call(caller.clone(), called.clone()).await;
-        let found = connected.as_ref().ok().map(|(near, far)| {
-            let is_encrypted = matches!(near, PeerStream::Tls(_));
-            assert_eq!(is_encrypted, matches!(far, PeerStream::Tls(_)));
+        let connected = call(caller.clone(), callee.clone()).await;
+        let found = connected.as_ref().ok().map(|(client, server)| {
+            let is_encrypted = matches!(client, PeerStream::Tls(_));
+            assert_eq!(is_encrypted, matches!(server, PeerStream::Tls(_)));
             is_encrypted
         });
-        assert_eq!(found, is_encrypted, "{caller:?} calls {called:?}: {connected:?}");
+        assert_eq!(found, is_encrypted, "{caller:?} calls {callee:?}: {connected:?}");
     }
     let failure = call(off, required).await.unwrap_err();
     assert!(failure.to_string().contains("requires TLS"), "{failure}");
@@ -98,56 +98,58 @@ async fn nodes_use_tls_if_both_can_and_never_leave_it_out_where_it_is_required()
 #[tokio::test]
 async fn a_node_with_a_certificate_from_another_ca_is_rejected_from_both_sides() {
     let (ours, other) = (make_ca("ours", 1).unwrap(), make_ca("other", 1).unwrap());
-    for (caller, called) in [(&ours, &other), (&other, &ours)] {
-        let failure = call(Some(tls(caller, false)), Some(tls(called, false))).await.unwrap_err();
+    for (caller, callee) in [(&ours, &other), (&other, &ours)] {
+        let failure = call(Some(tls(caller, false)), Some(tls(callee, false))).await.unwrap_err();
         assert_eq!(failure.kind(), io::ErrorKind::PermissionDenied);
         assert!(failure.to_string().contains("TLS negotiation"), "{failure}");
     }
     // While TLS is optional, a wrong certificate does not prevent the connection.
-    let (near, _far) = call(Some(tls(&ours, true)), Some(tls(&other, true))).await.unwrap();
-    assert!(matches!(near, PeerStream::Plain(_)));
+    let (client, _far) = call(Some(tls(&ours, true)), Some(tls(&other, true))).await.unwrap();
+    assert!(matches!(client, PeerStream::Plain(_)));
 }
 
 #[tokio::test]
-async fn large_messages_arrive_in_both_directions_at_once() {
+async fn large_messages_flow_in_both_directions_concurrently() {
     let ca = make_ca("the cluster", 1).unwrap();
-    let (near, far) = call(Some(tls(&ca, false)), Some(tls(&ca, false))).await.unwrap();
+    let (client, server) = call(Some(tls(&ca, false)), Some(tls(&ca, false))).await.unwrap();
     let exchange = |stream: PeerStream| async move {
-        let (mut read, mut write) = stream::split(stream.move_here().unwrap());
+        let (mut read, mut write) = stream::split(stream.move_to_current_runtime().unwrap());
         let sent = vec![7; 3 << 20];
         let mut received = vec![0; sent.len()];
-        let (message, heard) = tokio::join!(write_flushed(&mut write, &sent), read.read_exact(&mut received));
+        let (message, result) =
+            tokio::join!(write_flushed(&mut write, &sent), read.read_exact(&mut received));
         message.unwrap();
-        heard.unwrap();
+        result.unwrap();
         assert!(received == sent);
         (read, write)
     };
-    drop(tokio::join!(exchange(near), exchange(far)));
+    drop(tokio::join!(exchange(client), exchange(server)));
 }
 
 /// An attacker with a valid certificate, but without the secret, relays traffic between two nodes.
 #[tokio::test]
-async fn a_certificate_is_not_enough_to_sit_between_two_nodes() {
+async fn a_man_in_the_middle_with_a_valid_certificate_is_rejected() {
     let ca = make_ca("the cluster", 1).unwrap();
-    let (near, far) =
+    let (client, server) =
         (TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
-    let (address, target) = (near.local_addr().unwrap().to_string(), far.local_addr().unwrap().to_string());
+    let (address, target) =
+        (client.local_addr().unwrap().to_string(), server.local_addr().unwrap().to_string());
     let stolen = tls(&ca, false);
     let attacking = tokio::spawn(async move {
-        let (stream, _) = near.accept().await.unwrap();
+        let (stream, _) = client.accept().await.unwrap();
         let mut caller = stream::accept(stream, Some(&stolen)).await.unwrap();
-        let mut called = stream::connect_with_tls(&target, &stolen).await.unwrap();
-        copy_bidirectional(&mut caller, &mut called).await.map(|(message, _)| message)
+        let mut callee = stream::connect_with_tls(&target, &stolen).await.unwrap();
+        copy_bidirectional(&mut caller, &mut callee).await.map(|(message, _)| message)
     });
-    let called = member(2, Some(tls(&ca, false)));
+    let callee = member(2, Some(tls(&ca, false)));
     let serving = tokio::spawn(async move {
-        let (stream, _) = far.accept().await.unwrap();
-        authenticate(stream, &called).await.map(drop).unwrap_err()
+        let (stream, _) = server.accept().await.unwrap();
+        authenticate(stream, &callee).await.map(drop).unwrap_err()
     });
     let failure = member(1, Some(tls(&ca, false))).connect(&address, 2, Channel::Append).await.unwrap_err();
     assert!(failure.to_string().contains("does not know this node's secret"), "{failure}");
     assert!(serving.await.unwrap().to_string().contains("invalid proof of the cluster secret"));
     // Both hellos went through the attacker, who could read them.
-    let passed_on = attacking.await.unwrap();
-    assert!(passed_on.is_err() || passed_on.unwrap() > 0);
+    let relayed = attacking.await.unwrap();
+    assert!(relayed.is_err() || relayed.unwrap() > 0);
 }

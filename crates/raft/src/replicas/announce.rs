@@ -34,9 +34,9 @@ impl<T: Runtime> Replicas<T> {
     pub fn announce(&self, index: LogIndex) -> BoxFuture<'static, Vec<MemberId>> {
         let system = Arc::clone(&self.0.system.inner);
         Box::pin(async move {
-            let ask = |node| system.call(node, Channel::Read, &Request::Applied { index }, RESPONSE_TIMEOUT);
+            let call = |node| system.call(node, Channel::Read, &Request::Applied { index }, RESPONSE_TIMEOUT);
             let others = system.cluster_membership.others();
-            let responses = join_all(others.iter().copied().map(ask)).await;
+            let responses = join_all(others.iter().copied().map(call)).await;
             let unconfirmed = others.into_iter().zip(responses).filter_map(|(node, reply)| {
                 (!matches!(reply.map(Response::decode), Ok(Ok(Response::ReadIndex { .. })))).then_some(node)
             });

@@ -26,46 +26,46 @@ enum Comparison {
     /// All other voters have this node's fingerprint, or there are none.
     Equal,
     /// A majority of the voters has this other one.
-    Outvoted(u128),
+    Diverged(u128),
     Undecided,
 }
 
 pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     // The index up to which each open replica is known to be equal. An idle group therefore causes no requests.
-    let mut equal_at: BTreeMap<GroupId, LogIndex> = BTreeMap::new();
+    let mut verified_at: BTreeMap<GroupId, LogIndex> = BTreeMap::new();
     loop {
         T::Rt::sleep(IDLE_INTERVAL).await;
         let mut members = node.members();
         members.push(node.system.clone());
         members.retain(|member| node.state(member.group()) == Some(ReplicaStatus::Online));
-        equal_at.retain(|group, _| members.iter().any(|member| member.group() == *group));
+        verified_at.retain(|group, _| members.iter().any(|member| member.group() == *group));
         let sample = |member: Member<T>| {
             let index = *member.inner.watched.applied.borrow();
-            let own = member
+            let local = member
                 .inner
                 .fingerprint_at(index)
-                .filter(|_| equal_at.get(&member.group()) != Some(&index))?;
-            Some(async move { (compare(&member, index, own).await, member.group(), index, own) })
+                .filter(|_| verified_at.get(&member.group()) != Some(&index))?;
+            Some(async move { (compare(&member, index, local).await, member.group(), index, local) })
         };
         let samples: Vec<_> = members.into_iter().filter_map(sample).collect();
-        for (comparison, group, index, own) in join_all(samples).await {
+        for (comparison, group, index, local) in join_all(samples).await {
             match comparison {
-                Comparison::Equal => drop(equal_at.insert(group, index)),
-                Comparison::Outvoted(other) => node.quarantine(
+                Comparison::Equal => drop(verified_at.insert(group, index)),
+                Comparison::Diverged(other) => node.quarantine(
                     group,
                     format!(
-                        "its graph differs at log index {index}: the fingerprint is {own:032x} here, and {other:032x} on a \
+                        "its graph differs at log index {index}: the fingerprint is {local:032x} here, and {other:032x} on a \
                          majority"
                     ),
                 ),
                 Comparison::Undecided => {}
             }
         }
-        node.step_down_if_different().await;
+        node.step_down_if_diverged().await;
     }
 }
 
-async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, own: u128) -> Comparison {
+async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, local: u128) -> Comparison {
     let inner = &member.inner;
     let voters: Vec<_> = metrics(inner).membership_config.voter_ids().collect();
     let others: Vec<_> = voters.iter().copied().filter(|voter| *voter != inner.id).collect();
@@ -73,40 +73,40 @@ async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, own: u128) -> 
         return Comparison::Equal;
     }
     T::Rt::sleep(APPLY_DELAY).await;
-    let ask =
+    let call =
         |voter: &_| inner.call(*voter, Channel::Read, &Request::Fingerprint { index }, RESPONSE_TIMEOUT);
     let mut counts: BTreeMap<u128, usize> = BTreeMap::new();
-    for reply in join_all(others.iter().map(ask)).await {
+    for reply in join_all(others.iter().map(call)).await {
         if let Ok(Ok(Response::Fingerprint(fingerprint))) = reply.map(Response::decode) {
             *counts.entry(fingerprint).or_default() += 1;
         }
     }
-    let is_outvoted = |(other, count): &(&u128, &usize)| **other != own && **count > voters.len() / 2;
-    let is_confirmed = counts.get(&own).is_some_and(|count| *count == others.len());
-    match counts.iter().find(is_outvoted) {
-        Some((other, _)) => Comparison::Outvoted(*other),
+    let is_majority = |(other, count): &(&u128, &usize)| **other != local && **count > voters.len() / 2;
+    let is_confirmed = counts.get(&local).is_some_and(|count| *count == others.len());
+    match counts.iter().find(is_majority) {
+        Some((other, _)) => Comparison::Diverged(*other),
         None if is_confirmed => Comparison::Equal,
         None => Comparison::Undecided,
     }
 }
 
 impl<T: Runtime> ReplicaManager<T> {
-    fn quarantine(&self, group: GroupId, why: String) {
-        let name = self.wanted().groups.get(&group).map(|desired| Arc::clone(&desired.name));
-        tracing::error!(database = name.as_deref(), %group, "this replica is quarantined, because {why}");
+    fn quarantine(&self, group: GroupId, reason: String) {
+        let name = self.desired().groups.get(&group).map(|database| Arc::clone(&database.name));
+        tracing::error!(database = name.as_deref(), %group, "this replica is quarantined, because {reason}");
         if group == GroupId::SYSTEM {
             // The member has to stay open, because the other groups need its list of databases and of nodes.
             self.system.inner.raft.runtime_config().elect(false);
-            self.system_differs.get_or_init(|| why.into());
+            self.system_divergence.get_or_init(|| reason.into());
         } else {
-            self.requests.lock().quarantine.insert(group, why);
+            self.requests.lock().quarantine.insert(group, reason);
             self.requested.send_replace(());
         }
     }
 
     /// Prevents a divergent replica of the system group from leading, because the leader computes all writes.
-    async fn step_down_if_different(&self) {
-        if self.system_differs.get().is_some() && self.system.current_leader() == Some(self.id()) {
+    async fn step_down_if_diverged(&self) {
+        if self.system_divergence.get().is_some() && self.system.current_leader() == Some(self.id()) {
             // If this fails, the next round tries again.
             drop(self.system.transfer_leadership(None, RESPONSE_TIMEOUT).await);
         }

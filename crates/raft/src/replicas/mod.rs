@@ -1,11 +1,11 @@
 //! The life cycle of this node's replicas of all Raft groups but the system group (decision 0370).
 //!
-//! The list of databases only says where replicas *should* be ([`Wanted`]). What a node *has* is on its disk, and changes only
-//! like this, whatever the list says and in whatever order:
+//! The list of databases only says where replicas *should* be ([`DesiredState`]). What a node *has* is on its
+//! disk, and changes only like this, regardless of the list:
 //!
 //! ```text
 //! absent --a new group names this node as an initial member--> initial member --its first entry is durable--> member
-//! absent or tombstone --wanted here--> member, empty, until the group's leader adds it as a learner
+//! absent or tombstone --placed here--> member, empty, until the group's leader adds it as a learner
 //! member --the group's leader confirms that this node is not a member--> tombstone, files deleted
 //! member --its fingerprint differs, or it fails to open or apply--> quarantined, files kept
 //! any --the database is dropped--> absent, files deleted
@@ -14,18 +14,18 @@
 //! - [`records`]: the file with the state of each replica.
 //! - [`tombstone`]: what a deleted replica leaves behind, and how the leader confirms a removal.
 //! - [`reconcile`]: the task that opens, closes and deletes replicas. It is the only owner of that file.
-//! - [`rebalance`]: the task with which leaders move their groups to the wanted nodes.
-//! - [`reports`]: what each node tells the others about its replicas.
+//! - [`rebalance`]: the task that moves groups to their desired nodes.
+//! - [`reports`]: replica status reports between nodes.
 //! - [`compare`]: the task that compares fingerprints with other members.
 //! - [`announce`]: how a change of the list reaches all nodes before it is acknowledged.
-//! - [`leaving`]: how a node leaves the cluster without taking a group's majority with it.
+//! - [`decommission`]: how a node leaves the cluster without breaking a group's quorum.
 //! - [`stopped`]: how a backup gets the files of a stopped replica.
 //!
 //! All of this is generic over the runtime, so the simulation runs it.
 
 mod announce;
 mod compare;
-mod leaving;
+mod decommission;
 mod rebalance;
 mod reconcile;
 pub(crate) mod reports;
@@ -63,19 +63,19 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(50);
 /// How long another node may take to respond to one of these tasks.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The list of databases, as far as this node has applied it.
+/// The list of databases, as applied on this node.
 #[derive(Clone, Debug, Default)]
-pub struct Wanted {
-    pub groups: BTreeMap<GroupId, WantedGroup>,
+pub struct DesiredState {
+    pub groups: BTreeMap<GroupId, DesiredGroup>,
     /// The highest group that was ever listed. A group up to this one that is not in `groups` was dropped.
     pub last_group: u32,
 }
 
 /// One database of that list.
 #[derive(Clone, Debug, Default)]
-pub struct WantedGroup {
+pub struct DesiredGroup {
     pub name: Arc<str>,
-    /// They never change. There are none if the group begins with a seed.
+    /// Immutable. Empty if the group starts from a seed.
     pub initial_members: InitialMembers,
     /// Whether this node has the seed, which makes it the only initial member.
     pub has_seed: bool,
@@ -84,11 +84,11 @@ pub struct WantedGroup {
     pub primaries: Vec<MemberId>,
     /// The nodes that should have a non-voting replica.
     pub secondaries: Vec<MemberId>,
-    /// The primary that should lead. With None, the leadership stays where an election or an operator has put it.
+    /// The preferred leader. With None, leadership is not rebalanced.
     pub leader: Option<MemberId>,
 }
 
-impl WantedGroup {
+impl DesiredGroup {
     /// Returns whether a node should have a replica.
     pub fn includes(&self, node: MemberId) -> bool {
         self.primaries.contains(&node) || self.secondaries.contains(&node)
@@ -98,7 +98,7 @@ impl WantedGroup {
 /// The layer on top of the replicas: the server, or a simulation. No function may block.
 pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     /// Returns the list of databases. `cluster` is the status of the system group, whose members are those of the cluster.
-    fn wanted(&self, cluster: &RaftStatus) -> Wanted;
+    fn desired(&self, cluster: &RaftStatus) -> DesiredState;
 
     /// Returns a channel that changes with the list.
     fn changes(&self) -> watch::Receiver<u128>;
@@ -153,10 +153,10 @@ struct ReplicaManager<T: Runtime> {
     requested: watch::Sender<()>,
     /// The latest replica report from each node.
     reports: Mutex<Arc<Reports>>,
-    /// Why this node's replica of the system group must not be used, if it differs from the others.
-    system_differs: OnceLock<Arc<str>>,
+    /// Why this node's replica of the system group must not be used, if it has diverged.
+    system_divergence: OnceLock<Arc<str>>,
     /// Held while a thread writes the records or deletes files, so that a stop can wait for it.
-    disk_work: Arc<tokio::sync::Mutex<()>>,
+    disk_io_lock: Arc<tokio::sync::Mutex<()>>,
     /// Whether the replicas found on disk at startup are open, or have failed to open.
     is_loaded: watch::Sender<bool>,
     is_stopping: AtomicBool,
@@ -164,7 +164,7 @@ struct ReplicaManager<T: Runtime> {
 
 #[derive(Default)]
 struct Requests {
-    /// Replicas that differ from the others, each with the explanation.
+    /// Diverged replicas, each with the reason.
     quarantine: BTreeMap<GroupId, String>,
     /// Quarantined replicas that the operator has asked to rebuild.
     rebuild: BTreeSet<GroupId>,
@@ -192,13 +192,13 @@ impl<T: Runtime> Replicas<T> {
             requests: Mutex::default(),
             requested: watch::Sender::new(()),
             reports: Mutex::default(),
-            system_differs: OnceLock::new(),
-            disk_work: Arc::default(),
+            system_divergence: OnceLock::new(),
+            disk_io_lock: Arc::default(),
             is_loaded: watch::Sender::new(false),
             is_stopping: AtomicBool::new(false),
         });
         let weak = Arc::downgrade(&node);
-        node.environment.reporter.get_or_init(|| Box::new(move || Some(weak.upgrade()?.own_report())));
+        node.environment.reporter.get_or_init(|| Box::new(move || Some(weak.upgrade()?.local_report())));
         node.system.spawn(reconcile::run(Arc::clone(&node)));
         node.system.spawn(rebalance::run(Arc::clone(&node)));
         node.system.spawn(compare::run(Arc::clone(&node)));
@@ -224,7 +224,7 @@ impl<T: Runtime> Replicas<T> {
     /// Returns why this node's replica of a group must not be used, if it is quarantined.
     pub fn quarantined(&self, group: GroupId) -> Option<Arc<str>> {
         match self.state(group)? {
-            ReplicaStatus::Quarantined(why) => Some(why),
+            ReplicaStatus::Quarantined(reason) => Some(reason),
             _ => None,
         }
     }
@@ -235,7 +235,7 @@ impl<T: Runtime> Replicas<T> {
     }
 
     /// Discards a quarantined replica. It leaves its group, and is deleted once the group's leader has
-    /// confirmed that. If it is wanted here, it then comes back as an empty learner.
+    /// confirmed that. If it is still placed here, it is then recreated as an empty learner.
     ///
     /// # Errors
     /// When this node has no quarantined replica of the group.
@@ -258,7 +258,7 @@ impl<T: Runtime> Replicas<T> {
     pub async fn shutdown(&self) {
         self.0.is_stopping.store(true, Ordering::Release);
         join_all(self.members().iter().map(Member::shutdown)).await;
-        drop(T::Rt::timeout(LOG_CLOSE_TIMEOUT, Arc::clone(&self.0.disk_work).lock_owned()).await);
+        drop(T::Rt::timeout(LOG_CLOSE_TIMEOUT, Arc::clone(&self.0.disk_io_lock).lock_owned()).await);
     }
 }
 
@@ -275,30 +275,30 @@ impl<T: Runtime> ReplicaManager<T> {
         if group != GroupId::SYSTEM {
             return self.states.lock().get(&group).cloned();
         }
-        Some(self.system_differs.get().cloned().map_or(ReplicaStatus::Online, ReplicaStatus::Quarantined))
+        Some(self.system_divergence.get().cloned().map_or(ReplicaStatus::Online, ReplicaStatus::Quarantined))
     }
 
     /// Runs work on the data directory on another thread, unless the node stops.
-    async fn on_disk<R: Send + 'static>(
+    async fn run_disk_io<R: Send + 'static>(
         &self,
         work: impl FnOnce() -> io::Result<R> + Send + 'static,
     ) -> io::Result<R> {
-        let guard = Arc::clone(&self.disk_work).lock_owned().await;
+        let guard = Arc::clone(&self.disk_io_lock).lock_owned().await;
         if self.is_stopping.load(Ordering::Acquire) {
             return Err(io::Error::other("the node is stopping"));
         }
         offloaded::<T, _>(move || (work(), guard).0).await?
     }
 
-    fn wanted(&self) -> Wanted {
-        self.host.wanted(&self.system.status())
+    fn desired(&self) -> DesiredState {
+        self.host.desired(&self.system.status())
     }
 
     /// Returns the list with every change that was acknowledged before this call, or None if the system group
     /// has no leader. A node that is isolated, or has just started, must not move replicas according to a
     /// stale placement.
-    async fn wanted_now(&self) -> Option<Wanted> {
+    async fn latest_desired(&self) -> Option<DesiredState> {
         self.system.read_index(RESPONSE_TIMEOUT).await.ok()?;
-        Some(self.wanted())
+        Some(self.desired())
     }
 }

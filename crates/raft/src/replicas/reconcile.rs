@@ -1,8 +1,8 @@
 //! The task that opens, closes and deletes the replicas of a node.
 //!
-//! A replica that the disk holds is opened whenever its database runs, regardless of the desired placement.
-//! The list only decides which nodes offer an empty replica to the leader, and which ones ask whether they
-//! are still needed.
+//! A replica on disk is opened whenever its database runs, regardless of the desired placement. The list only
+//! decides which nodes create an empty replica for the leader to add, and which ones check whether they are
+//! still needed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -16,8 +16,8 @@ use tokio::sync::oneshot;
 use tracing::Instrument;
 
 use super::stopped::CopyRequest;
-use super::{BUSY_INTERVAL, IDLE_INTERVAL, ReplicaManager, ReplicaStatus, Wanted, WantedGroup};
-use crate::consensus::apply::not_applied;
+use super::{BUSY_INTERVAL, DesiredGroup, DesiredState, IDLE_INTERVAL, ReplicaManager, ReplicaStatus};
+use crate::consensus::apply::apply_panic_message;
 use crate::disk::is_no_space;
 use crate::log::{FlushCallback, Vote};
 use crate::member::Member;
@@ -28,7 +28,7 @@ use crate::{GroupId, Leadership};
 /// Maximum backoff between attempts to open a replica.
 const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(300);
 /// For this long after a replica was opened, the task frequently checks whether its leader has added it.
-const JOINS_SOON: Duration = Duration::from_secs(10);
+const FAST_POLL_WINDOW: Duration = Duration::from_secs(10);
 
 struct Reconciler<T: Runtime> {
     node: Arc<ReplicaManager<T>>,
@@ -57,16 +57,16 @@ impl<T: Runtime> OpenReplica<T> {
             .borrow()
             .as_ref()
             .filter(|_| !self.is_served)
-            .map(|why| format!("it failed: {why}"));
-        watched.panicked.get().copied().map(not_applied).or(fatal)
+            .map(|reason| format!("it failed: {reason}"));
+        watched.panicked.get().copied().map(apply_panic_message).or(fatal)
     }
 }
 
 /// Why a replica last failed, and when it is reopened. This is kept while it is open, so that the backoff
 /// keeps growing.
 struct Failure {
-    why: Arc<str>,
-    pause: Duration,
+    reason: Arc<str>,
+    delay: Duration,
     retry_at: Instant,
 }
 
@@ -78,46 +78,46 @@ pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     while !reconciler.node.is_stopping.load(Ordering::Acquire) {
         changes.mark_seen();
         requests.mark_seen();
-        reconciler.round().await;
-        let joins_soon = |open: &OpenReplica<T>| !open.is_served && T::now() - open.since < JOINS_SOON;
-        let pause = if reconciler.open.values().any(joins_soon) { BUSY_INTERVAL } else { IDLE_INTERVAL };
+        reconciler.reconcile().await;
+        let is_joining = |open: &OpenReplica<T>| !open.is_served && T::now() - open.since < FAST_POLL_WINDOW;
+        let delay = if reconciler.open.values().any(is_joining) { BUSY_INTERVAL } else { IDLE_INTERVAL };
         tokio::select! {
             biased;
             Ok(()) = changes.changed() => {}
             Ok(()) = requests.changed() => {}
-            () = T::Rt::sleep(pause) => {}
+            () = T::Rt::sleep(delay) => {}
         }
     }
 }
 
 /// Returns the span that names the database in every line of the log. The tasks of a member inherit it.
-fn span(wanted: &WantedGroup) -> tracing::Span {
-    tracing::error_span!("replica", database = %wanted.name)
+fn span(desired: &DesiredGroup) -> tracing::Span {
+    tracing::error_span!("replica", database = %desired.name)
 }
 
 impl<T: Runtime> Reconciler<T> {
-    /// Runs one reconciliation round. A step that fails is repeated in the next round, and does not hold up
+    /// Runs one reconciliation round. A step that fails is retried in the next round, and does not block
     /// other groups.
-    async fn round(&mut self) {
-        let wanted = self.node.wanted();
-        for group in self.dropped(&wanted) {
+    async fn reconcile(&mut self) {
+        let desired = self.node.desired();
+        for group in self.dropped(&desired) {
             match self.drop_group(group).await {
                 Ok(()) => tracing::info!(%group, "deleted the data of a dropped database"),
                 Err(error) => tracing::warn!(%group, "could not delete a dropped database yet: {error}"),
             }
         }
-        if let Err(error) = self.record_new_groups(&wanted).await {
+        if let Err(error) = self.record_new_groups(&desired).await {
             tracing::warn!("could not open new databases yet: {error}");
         }
-        for (group, desired) in &wanted.groups {
-            if let Err(error) = self.open_or_close(*group, desired).instrument(span(desired)).await {
-                tracing::warn!(database = %desired.name, "could not record the replica state yet: {error}");
+        for (group, database) in &desired.groups {
+            if let Err(error) = self.open_or_close(*group, database).instrument(span(database)).await {
+                tracing::warn!(database = %database.name, "could not record the replica state yet: {error}");
             }
-            self.publish(*group, desired);
+            self.publish(*group, database);
         }
         self.node.is_loaded.send_replace(true);
-        self.offer_empty_replicas(&wanted).await;
-        self.delete_removed(&wanted).await;
+        self.create_missing_replicas(&desired).await;
+        self.delete_removed(&desired).await;
         self.copy_stopped().await;
     }
 
@@ -128,8 +128,8 @@ impl<T: Runtime> Reconciler<T> {
             let copy = match self.node.state(group) {
                 None => Ok(None),
                 Some(ReplicaStatus::Stopped) => self.node.read_copy(group, bytes_max).await.map(Some),
-                Some(ReplicaStatus::Quarantined(why)) => {
-                    Err(io::Error::other(format!("its replica is quarantined, because {why}")))
+                Some(ReplicaStatus::Quarantined(reason)) => {
+                    Err(io::Error::other(format!("its replica is quarantined, because {reason}")))
                 }
                 Some(_) => Err(io::Error::other("its replica is being opened or closed")),
             };
@@ -152,34 +152,35 @@ impl<T: Runtime> Reconciler<T> {
         change(&mut records);
         if records != self.records {
             let file = self.node.environment.records.clone();
-            self.records = self.node.on_disk(move || file.write(&records).map(|()| records)).await?;
+            self.records = self.node.run_disk_io(move || file.write(&records).map(|()| records)).await?;
         }
         Ok(())
     }
 
-    async fn enter(&mut self, group: GroupId, phase: Phase) -> io::Result<()> {
+    async fn set_phase(&mut self, group: GroupId, phase: Phase) -> io::Result<()> {
         self.record(|records| records.groups.entry(group).or_default().phase = phase).await
     }
 
-    /// Records of which new groups this node is an initial member, and which initial members have begun their log.
-    async fn record_new_groups(&mut self, wanted: &Wanted) -> io::Result<()> {
+    /// Records the new groups that this node bootstraps, and those whose first entry is durable.
+    async fn record_new_groups(&mut self, desired: &DesiredState) -> io::Result<()> {
         let (node, in_log) = (self.node.id(), self.node.environment.log.groups());
-        let has_begun =
+        let is_bootstrapped =
             |(_, open): &(&GroupId, &OpenReplica<T>)| open.member.log().status().flushed_index > 0;
-        let begun: Vec<GroupId> = self.open.iter().filter(has_begun).map(|(group, _)| *group).collect();
+        let bootstrapped: Vec<GroupId> =
+            self.open.iter().filter(is_bootstrapped).map(|(group, _)| *group).collect();
         self.record(|records| {
             let decided = records.last_group;
-            records.last_group = decided.max(wanted.last_group);
-            for (group, desired) in &wanted.groups {
+            records.last_group = decided.max(desired.last_group);
+            for (group, database) in &desired.groups {
                 let is_initial_member =
-                    group.0 > decided && (desired.has_seed || desired.initial_members.contains_key(&node));
+                    group.0 > decided && (database.has_seed || database.initial_members.contains_key(&node));
                 if is_initial_member || in_log.binary_search(group).is_ok() {
                     let phase = if is_initial_member { Phase::InitialMember } else { Phase::Member };
                     records.groups.entry(*group).or_insert(ReplicaRecord { phase, tombstone: None });
                 }
             }
             for (group, record) in &mut records.groups {
-                if record.phase == Phase::InitialMember && begun.binary_search(group).is_ok() {
+                if record.phase == Phase::InitialMember && bootstrapped.binary_search(group).is_ok() {
                     record.phase = Phase::Member;
                 }
             }
@@ -188,19 +189,19 @@ impl<T: Runtime> Reconciler<T> {
     }
 
     /// Opens the local replica if its database is running, and closes it otherwise.
-    async fn open_or_close(&mut self, group: GroupId, wanted: &WantedGroup) -> io::Result<()> {
-        let differs = self.node.requests.lock().quarantine.get(&group).cloned();
-        if let Some(why) = differs {
+    async fn open_or_close(&mut self, group: GroupId, desired: &DesiredGroup) -> io::Result<()> {
+        let divergence = self.node.requests.lock().quarantine.get(&group).cloned();
+        if let Some(reason) = divergence {
             self.close(group).await;
-            self.enter(group, Phase::Quarantined(why)).await?;
+            self.set_phase(group, Phase::Quarantined(reason)).await?;
             self.node.requests.lock().quarantine.remove(&group);
         }
         match self.phase(group) {
-            Some(Phase::InitialMember | Phase::Member) if wanted.is_stopped => {
+            Some(Phase::InitialMember | Phase::Member) if desired.is_stopped => {
                 self.failures.remove(&group);
                 self.close(group).await;
             }
-            Some(Phase::InitialMember | Phase::Member) => self.open_unless_waiting(group, wanted).await,
+            Some(Phase::InitialMember | Phase::Member) => self.open_with_backoff(group, desired).await,
             Some(Phase::Removed) => self.erase(group).await?,
             Some(Phase::Quarantined(_)) | None => {}
         }
@@ -208,42 +209,42 @@ impl<T: Runtime> Reconciler<T> {
     }
 
     /// Opens a replica, unless that failed recently. Closes it if its member has stopped.
-    async fn open_unless_waiting(&mut self, group: GroupId, wanted: &WantedGroup) {
+    async fn open_with_backoff(&mut self, group: GroupId, desired: &DesiredGroup) {
         let is_waiting = self.failures.get(&group).is_some_and(|failure| failure.retry_at > T::now());
-        let why = match self.open.get(&group) {
+        let reason = match self.open.get(&group) {
             Some(open) => open.failure(),
             None if is_waiting => return,
             None => {
-                self.publish(group, wanted);
-                self.open(group, wanted).await.err().map(|error| format!("it cannot be opened: {error}"))
+                self.publish(group, desired);
+                self.open(group, desired).await.err().map(|error| format!("it cannot be opened: {error}"))
             }
         };
-        let Some(why) = why else { return };
+        let Some(reason) = reason else { return };
         self.close(group).await;
         self.node.host.free(group);
-        tracing::error!("this replica is quarantined, because {why}");
-        let pause =
-            self.failures.get(&group).map_or(IDLE_INTERVAL, |last| RETRY_INTERVAL_MAX.min(2 * last.pause));
-        self.failures.insert(group, Failure { why: why.into(), pause, retry_at: T::now() + pause });
+        tracing::error!("this replica is quarantined, because {reason}");
+        let delay =
+            self.failures.get(&group).map_or(IDLE_INTERVAL, |last| RETRY_INTERVAL_MAX.min(2 * last.delay));
+        self.failures.insert(group, Failure { reason: reason.into(), delay, retry_at: T::now() + delay });
     }
 
-    async fn open(&mut self, group: GroupId, wanted: &WantedGroup) -> io::Result<()> {
+    async fn open(&mut self, group: GroupId, desired: &DesiredGroup) -> io::Result<()> {
         let node = Arc::clone(&self.node);
         let disks = Arc::clone(&node.disks);
-        let snapshots = self.node.on_disk(move || disks.open(group)).await?;
+        let snapshots = self.node.run_disk_io(move || disks.open(group)).await?;
         let machine = node.host.create(group);
         let mut config = node.system.inner.config.clone();
-        let is_listed = wanted.initial_members.contains_key(&config.node_id);
+        let is_listed = desired.initial_members.contains_key(&config.node_id);
         let is_initial_member =
             self.phase(group) == Some(&Phase::InitialMember) && (is_listed || machine.is_seeded());
         // `members` also has this node's current address, which may differ from the one among the initial
         // members.
-        let own = config.members.remove_entry(&config.node_id);
-        config.members = own.into_iter().collect();
+        let local = config.members.remove_entry(&config.node_id);
+        config.members = local.into_iter().collect();
         config.joins = None;
-        let mut environment = node.environment.of_group(Some(snapshots), is_initial_member);
+        let mut environment = node.environment.for_group(Some(snapshots), is_initial_member);
         environment.initial_members =
-            (is_initial_member && is_listed).then(|| wanted.initial_members.clone());
+            (is_initial_member && is_listed).then(|| desired.initial_members.clone());
         environment.removed_by = self.tombstone(group).map(|tombstone| tombstone.removed_by);
         let member = Member::open(config, group, machine, environment).await?;
         node.open.lock().insert(group, member.clone());
@@ -262,8 +263,8 @@ impl<T: Runtime> Reconciler<T> {
         tracing::info!("the database is closed");
     }
 
-    /// Lets clients use a replica that has become a member, and tells the other tasks about its state.
-    fn publish(&mut self, group: GroupId, wanted: &WantedGroup) {
+    /// Starts serving a replica that has become a member, and publishes its state.
+    fn publish(&mut self, group: GroupId, desired: &DesiredGroup) {
         let removed_at = self.tombstone(group).map_or(0, |tombstone| tombstone.removed_by.index);
         if let Some(open) = self.open.get_mut(&group).filter(|open| !open.is_served) {
             let inner = &open.member.inner;
@@ -272,17 +273,17 @@ impl<T: Runtime> Reconciler<T> {
             if is_added || inner.cluster_membership.identity().initial_member {
                 open.is_served = true;
                 self.node.host.serve(group, open.member.clone());
-                tracing::info!(database = %wanted.name, "the database is open");
+                tracing::info!(database = %desired.name, "the database is open");
             }
         }
         let state = match (self.phase(group), self.failures.get(&group)) {
             (None | Some(Phase::Removed), _) => None,
-            (Some(Phase::Quarantined(why)), _) => Some(ReplicaStatus::Quarantined(why.as_str().into())),
+            (Some(Phase::Quarantined(reason)), _) => Some(ReplicaStatus::Quarantined(reason.as_str().into())),
             (_, Some(failure)) if !self.open.contains_key(&group) => {
-                Some(ReplicaStatus::Quarantined(Arc::clone(&failure.why)))
+                Some(ReplicaStatus::Quarantined(Arc::clone(&failure.reason)))
             }
             _ if self.open.get(&group).is_some_and(|open| open.is_served) => Some(ReplicaStatus::Online),
-            _ if wanted.is_stopped => Some(ReplicaStatus::Stopped),
+            _ if desired.is_stopped => Some(ReplicaStatus::Stopped),
             _ => Some(ReplicaStatus::Starting),
         };
         let mut states = self.node.states.lock();
@@ -293,32 +294,32 @@ impl<T: Runtime> Reconciler<T> {
     }
 
     /// Opens an empty replica of each group that should have one here. The group's leader adds it.
-    async fn offer_empty_replicas(&mut self, wanted: &Wanted) {
-        if !wanted.groups.iter().any(|(group, desired)| self.is_missing(*group, desired)) {
+    async fn create_missing_replicas(&mut self, desired: &DesiredState) {
+        if !desired.groups.iter().any(|(group, database)| self.is_missing(*group, database)) {
             return;
         }
-        let Some(wanted) = self.node.wanted_now().await else { return };
-        for (group, desired) in &wanted.groups {
-            if !self.is_missing(*group, desired) {
+        let Some(desired) = self.node.latest_desired().await else { return };
+        for (group, database) in &desired.groups {
+            if !self.is_missing(*group, database) {
                 continue;
             }
-            match self.begin_empty(*group).await {
-                Ok(()) => self.open_unless_waiting(*group, desired).instrument(span(desired)).await,
+            match self.create_empty(*group).await {
+                Ok(()) => self.open_with_backoff(*group, database).instrument(span(database)).await,
                 Err(error) => {
-                    tracing::warn!(database = %desired.name, "could not create the local replica yet: {error}")
+                    tracing::warn!(database = %database.name, "could not create the local replica yet: {error}")
                 }
             }
-            self.publish(*group, desired);
+            self.publish(*group, database);
         }
     }
 
-    fn is_missing(&self, group: GroupId, wanted: &WantedGroup) -> bool {
+    fn is_missing(&self, group: GroupId, desired: &DesiredGroup) -> bool {
         let is_decided = group.0 <= self.records.last_group;
         let is_absent = matches!(self.phase(group), None | Some(Phase::Removed));
-        is_decided && is_absent && !wanted.is_stopped && wanted.includes(self.node.id())
+        is_decided && is_absent && !desired.is_stopped && desired.includes(self.node.id())
     }
 
-    async fn begin_empty(&mut self, group: GroupId) -> io::Result<()> {
+    async fn create_empty(&mut self, group: GroupId) -> io::Result<()> {
         if let Some(tombstone) = self.tombstone(group) {
             self.erase(group).await?;
             self.erased.remove(&group);
@@ -326,7 +327,7 @@ impl<T: Runtime> Reconciler<T> {
             // permanently.
             self.save_vote(group, tombstone.vote).await?;
         }
-        self.enter(group, Phase::Member).await
+        self.set_phase(group, Phase::Member).await
     }
 
     async fn save_vote(&self, group: GroupId, leader: Leadership) -> io::Result<()> {
@@ -339,29 +340,29 @@ impl<T: Runtime> Reconciler<T> {
         saved.await.map_err(io::Error::other)?.map_err(io::Error::other)
     }
 
-    /// Deletes the replicas that are not wanted here, or that the operator asked to rebuild, if their groups
+    /// Deletes the replicas that are not placed here, or that the operator asked to rebuild, if their groups
     /// do not need them.
-    async fn delete_removed(&mut self, wanted: &Wanted) {
+    async fn delete_removed(&mut self, desired: &DesiredState) {
         let node = Arc::clone(&self.node);
         let is_quarantined =
             |group: &GroupId| matches!(node.state(*group), Some(ReplicaStatus::Quarantined(_)));
         node.requests.lock().rebuild.retain(is_quarantined);
-        let relinquished = node.requests.lock().rebuild.clone();
-        let is_removable = |(group, desired): &(&GroupId, &WantedGroup)| {
-            relinquished.contains(group) || self.open.contains_key(group) && !desired.includes(node.id())
+        let rebuilds = node.requests.lock().rebuild.clone();
+        let is_removable = |(group, database): &(&GroupId, &DesiredGroup)| {
+            rebuilds.contains(group) || self.open.contains_key(group) && !database.includes(node.id())
         };
-        let candidates: Vec<_> = wanted.groups.iter().filter(is_removable).collect();
-        let asked =
-            candidates.iter().map(|(group, _)| node.confirmed_members(**group, relinquished.contains(group)));
-        let responses = join_all(asked).await;
-        for ((group, desired), reply) in candidates.into_iter().zip(responses) {
+        let candidates: Vec<_> = desired.groups.iter().filter(is_removable).collect();
+        let calls =
+            candidates.iter().map(|(group, _)| node.confirmed_members(**group, rebuilds.contains(group)));
+        let responses = join_all(calls).await;
+        for ((group, database), reply) in candidates.into_iter().zip(responses) {
             if reply.is_none_or(|members| members.contains(node.id())) {
                 continue;
             }
-            if let Err(error) = self.delete(*group).instrument(span(desired)).await {
-                tracing::warn!(database = %desired.name, "could not delete the local replica yet: {error}");
+            if let Err(error) = self.delete(*group).instrument(span(database)).await {
+                tracing::warn!(database = %database.name, "could not delete the local replica yet: {error}");
             }
-            self.publish(*group, desired);
+            self.publish(*group, database);
         }
     }
 
@@ -375,10 +376,10 @@ impl<T: Runtime> Reconciler<T> {
             return Ok(());
         };
         let log = self.node.environment.log.group(group)?;
-        let own_vote = log.vote();
+        let local_vote = log.vote();
         log.close().await;
         let removed_by = confirmed.committed;
-        let vote = own_vote.map_or(removed_by.leader, |own| own.leader.max(removed_by.leader));
+        let vote = local_vote.map_or(removed_by.leader, |local| local.leader.max(removed_by.leader));
         let record = ReplicaRecord { phase: Phase::Removed, tombstone: Some(Tombstone { vote, removed_by }) };
         self.record(|records| drop(records.groups.insert(group, record))).await?;
         self.failures.remove(&group);
@@ -395,19 +396,21 @@ impl<T: Runtime> Reconciler<T> {
         }
         let (environment, disks) = (&self.node.environment, Arc::clone(&self.node.disks));
         // Snapshots are deleted first, because the log may need their space to record the deletion.
-        self.node.on_disk(move || disks.remove(group)).await?;
-        environment.log.forget(group)?.await;
-        environment.transport.keep(group, &BTreeMap::new());
+        self.node.run_disk_io(move || disks.remove(group)).await?;
+        environment.log.drop_group(group)?.await;
+        environment.transport.set_members(group, &BTreeMap::new());
         self.erased.insert(group);
         Ok(())
     }
 
     /// Returns the dropped groups that still have data on this node. A group after the last one of the list
     /// is not dropped: the list here is behind, for example after a restart.
-    fn dropped(&self, wanted: &Wanted) -> BTreeSet<GroupId> {
+    fn dropped(&self, desired: &DesiredState) -> BTreeSet<GroupId> {
         let known = self.records.groups.keys().copied().chain(self.node.environment.log.groups());
         known
-            .filter(|group| (1..=wanted.last_group).contains(&group.0) && !wanted.groups.contains_key(group))
+            .filter(|group| {
+                (1..=desired.last_group).contains(&group.0) && !desired.groups.contains_key(group)
+            })
             .collect()
     }
 
@@ -419,7 +422,7 @@ impl<T: Runtime> Reconciler<T> {
         // After a restart the list may name the group again briefly, and the record keeps a half-deleted
         // replica closed. A full disk has no space for the record, and dropping a database is how it gets
         // space.
-        match self.enter(group, Phase::Removed).await {
+        match self.set_phase(group, Phase::Removed).await {
             Err(error) if !is_no_space(&error) => return Err(error),
             _ => self.erase(group).await?,
         }

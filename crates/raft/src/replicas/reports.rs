@@ -1,5 +1,5 @@
 //! Replica status reports exchanged between nodes. They are used for display, routing and rebalancing. They
-//! may be stale, so data safety never depends on them, except for `has_met_all`, which never reverts.
+//! may be stale, so data safety never depends on them, except for `knows_all_peers`, which never reverts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ impl Reports {
 }
 
 impl<T: Runtime> ReplicaManager<T> {
-    pub(super) fn own_report(&self) -> NodeReport {
+    pub(super) fn local_report(&self) -> NodeReport {
         let mut states = self.states.lock().clone();
         states.extend(self.state(GroupId::SYSTEM).map(|state| (GroupId::SYSTEM, state)));
         let open = self.open.lock().clone();
@@ -42,12 +42,12 @@ impl<T: Runtime> ReplicaManager<T> {
         };
         let replicas = states.into_iter().map(report).collect();
         let members = &self.environment.cluster_membership;
-        let has_met_all = members.others().into_iter().all(|id| members.incarnation(id).is_some());
-        NodeReport { lag_us: self.environment.heartbeats.lag.mean_us(), replicas, has_met_all }
+        let knows_all_peers = members.others().into_iter().all(|id| members.incarnation(id).is_some());
+        NodeReport { lag_us: self.environment.heartbeats.lag.mean_us(), replicas, knows_all_peers }
     }
 
-    pub(super) async fn ask_for_reports(&self) -> Arc<Reports> {
-        let ask = |node| {
+    pub(super) async fn fetch_reports(&self) -> Arc<Reports> {
+        let fetch = |node| {
             let call = self.system.inner.call(node, Channel::Read, &Request::Report, RESPONSE_TIMEOUT);
             async move {
                 match call.await.map(Response::decode) {
@@ -56,8 +56,8 @@ impl<T: Runtime> ReplicaManager<T> {
                 }
             }
         };
-        let responses = join_all(self.environment.cluster_membership.others().into_iter().map(ask)).await;
-        let all = responses.into_iter().flatten().chain([(self.id(), self.own_report())]);
+        let responses = join_all(self.environment.cluster_membership.others().into_iter().map(fetch)).await;
+        let all = responses.into_iter().flatten().chain([(self.id(), self.local_report())]);
         let reports = Arc::new(Reports(all.collect()));
         *self.reports.lock() = Arc::clone(&reports);
         reports
@@ -67,8 +67,8 @@ impl<T: Runtime> ReplicaManager<T> {
 impl<T: Runtime> Replicas<T> {
     /// Asks all members of the cluster about their replicas. A node that does not respond within a second is
     /// omitted.
-    pub fn ask_for_reports(&self) -> futures_util::future::BoxFuture<'static, Arc<Reports>> {
+    pub fn fetch_reports(&self) -> futures_util::future::BoxFuture<'static, Arc<Reports>> {
         let node = Arc::clone(&self.0);
-        Box::pin(async move { node.ask_for_reports().await })
+        Box::pin(async move { node.fetch_reports().await })
     }
 }

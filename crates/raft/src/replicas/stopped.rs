@@ -12,7 +12,7 @@ use samyama_bytes::{FormatError, read_block, write_block};
 use tokio::sync::oneshot;
 
 use super::{ReplicaManager, Replicas};
-use crate::consensus::snapshot_head::read_head;
+use crate::consensus::snapshot_header::read_header;
 use crate::consensus::snapshots::{SnapshotFile, SnapshotStore};
 use crate::log::{EntryKind, Log, LogEntry, LogId};
 use crate::runtime::Runtime;
@@ -62,7 +62,7 @@ impl<T: Runtime> ReplicaManager<T> {
         let read = move || {
             StoppedCopy::read(&SnapshotStore::open(disks.open(group)?, cluster)?, &reading, bytes_max)
         };
-        let copy = self.on_disk(read).await;
+        let copy = self.run_disk_io(read).await;
         log.close().await;
         copy
     }
@@ -70,9 +70,9 @@ impl<T: Runtime> ReplicaManager<T> {
 
 impl StoppedCopy {
     fn read(store: &SnapshotStore, log: &Log, bytes_max: u64) -> io::Result<Self> {
-        let (snapshot, head) = store.newest()?.unzip();
-        let covered = head.and_then(|head| head.last);
-        let (purged, last) = log.ends();
+        let (snapshot, header) = store.newest()?.unzip();
+        let covered = header.and_then(|header| header.last);
+        let (purged, last) = log.bounds();
         if purged.map(|id| id.index) > covered.map(|id| id.index) {
             return Err(io::Error::other("no snapshot covers the entries before the beginning of the log"));
         }
@@ -101,7 +101,7 @@ impl StoppedCopy {
 /// Brings an empty state machine to the state at the end of a [`StoppedCopy`], and leaves it recovering.
 ///
 /// # Errors
-/// When the stream is corrupt or cut short.
+/// When the stream is corrupt or truncated.
 pub fn replay(input: &mut dyn Read, machine: &mut dyn StateMachine) -> io::Result<()> {
     let (MAGIC, VERSION, has_snapshot, count) =
         read_block::<([u8; 8], u8, bool, u64)>(input, "its header", 64)?
@@ -121,8 +121,8 @@ pub fn replay_entries(
 ) -> io::Result<()> {
     machine.set_recovering(true);
     if let Some(input) = snapshot {
-        let (_, head) = read_head(input)?;
-        machine.install(machine.decode_snapshot()(input)?, head.last.map(|id| id.index));
+        let (_, header) = read_header(input)?;
+        machine.install(machine.decode_snapshot()(input)?, header.last.map(|id| id.index));
     }
     let committed = |LogEntry { id, kind, payload }: &LogEntry| {
         let payload = if *kind == EntryKind::Normal { payload.clone() } else { Bytes::new() };

@@ -1,11 +1,11 @@
 //! Tombstones make it safe to delete a replica and later create an empty one under the same node id.
 //!
-//! Raft assumes that a node never Removes a vote or an entry that it has acknowledged. Nodes that missed the
+//! Raft assumes that a node never loses a vote or an entry that it has acknowledged. Nodes that missed the
 //! removal of a replica still count it as a voter, and so does the new replica itself while it replays old
 //! memberships. Three rules protect the group from both:
 //!
 //! 1. A replica is deleted only if the leader confirms its removal *after* the replica has stopped
-//!    responding. So no leader counts on anything that the old replica has acknowledged.
+//!    responding. So no leader relies on anything that the old replica has acknowledged.
 //! 2. The next replica begins with the old one's vote, or the confirming leader's if that is later. So it
 //!    accepts no deposed leader, and never votes twice.
 //! 3. The next replica takes no part in elections until its log contains the removal. From then on it has
@@ -36,7 +36,7 @@ impl ConfirmedMembers {
 impl<T: Runtime> MemberState<T> {
     /// Returns whether this member replaces a deleted replica, and its log does not contain that replica's removal yet.
     pub(crate) fn is_behind_tombstone(&self) -> bool {
-        self.removed_by.is_some_and(|removed_by| self.log.ends().1 < Some(removed_by))
+        self.removed_by.is_some_and(|removed_by| self.log.bounds().1 < Some(removed_by))
     }
 
     /// Handles [`Request::Members`]. `leaving` is a member that wants to be removed first.
@@ -78,20 +78,21 @@ impl<T: Runtime> MemberState<T> {
 }
 
 impl<T: Runtime> ReplicaManager<T> {
-    /// Asks the leader of a group for its members. All nodes are asked, because a replica that was removed hears of no later
-    /// leader. With `leave`, the leader removes this node first. Returns None if no leader confirms anything.
+    /// Asks the leader of a group for its members. All nodes are asked, because a replica that was removed
+    /// does not learn of later leaders. With `leave`, the leader removes this node first. Returns None if no
+    /// leader confirms anything.
     pub(super) async fn confirmed_members(&self, group: GroupId, leave: bool) -> Option<ConfirmedMembers> {
-        let own = self.open.lock().get(&group).map(|member| Arc::clone(&member.inner));
-        if let Some(own) = own.filter(|own| *own.watched.leader.borrow() == Some(own.id)) {
+        let local = self.open.lock().get(&group).map(|member| Arc::clone(&member.inner));
+        if let Some(local) = local.filter(|local| *local.watched.leader.borrow() == Some(local.id)) {
             let confirmed =
-                <T::Rt as openraft::AsyncRuntime>::timeout(RESPONSE_TIMEOUT, own.confirm_members(None));
+                <T::Rt as openraft::AsyncRuntime>::timeout(RESPONSE_TIMEOUT, local.confirm_members(None));
             return confirmed.await.ok()?.ok();
         }
         let request = GroupRequest { group, bytes: Request::Members { leave }.encode() };
-        let ask =
+        let call =
             |node| self.environment.transport.call(node, Channel::Read, request.clone(), RESPONSE_TIMEOUT);
         let mut responses: FuturesUnordered<_> =
-            self.environment.cluster_membership.others().into_iter().map(ask).collect();
+            self.environment.cluster_membership.others().into_iter().map(call).collect();
         while let Some(reply) = responses.next().await {
             if let Ok(Ok(Response::Members(confirmed))) = reply.map(Response::decode) {
                 return Some(confirmed);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, RecvError, RecvTimeoutError, SendError, TryRecvError};
 use std::time::Duration;
 
-use super::scheduler::{Resource, draw, is_exploring, point, scheduled, wait_for, wake, yield_now};
+use super::scheduler::{Resource, draw, is_exploring, schedule_point, scheduled, wait_for, wake, yield_now};
 
 fn address<T>(value: &T) -> Resource {
     std::ptr::from_ref(value).addr()
@@ -31,7 +31,7 @@ impl<T> Mutex<T> {
     }
 
     fn acquire(&self) -> parking_lot::MutexGuard<'_, T> {
-        point();
+        schedule_point();
         while is_exploring() && self.0.is_locked() {
             wait_for(address(self));
         }
@@ -93,7 +93,7 @@ pub(crate) fn channel<T>() -> (Sender<T>, Receiver<T>) {
 
 impl<T> Sender<T> {
     pub(crate) fn send(&self, message: T) -> Result<(), SendError<T>> {
-        point();
+        schedule_point();
         wake(address(&*self.1));
         self.0.send(message)
     }
@@ -107,7 +107,7 @@ impl<T> Drop for Sender<T> {
 
 impl<T> Receiver<T> {
     pub(crate) fn try_recv(&self) -> Result<T, TryRecvError> {
-        point();
+        schedule_point();
         self.0.try_recv()
     }
 

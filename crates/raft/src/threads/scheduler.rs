@@ -43,24 +43,24 @@ struct SchedulerState {
 struct Thread {
     priority: i64,
     waits_for: Option<Resource>,
-    has_ended: bool,
+    is_finished: bool,
 }
 
 impl SchedulerState {
     fn add_thread(&mut self) -> usize {
         let priority = self.random.random_range(1..1_000);
-        self.threads.push(Thread { priority, waits_for: None, has_ended: false });
+        self.threads.push(Thread { priority, waits_for: None, is_finished: false });
         self.threads.len() - 1
     }
 
     /// Chooses the thread that runs next, or ends the run if none can.
     fn choose(&mut self) {
-        let runnable = |(_, thread): &(usize, &Thread)| !thread.has_ended && thread.waits_for.is_none();
+        let runnable = |(_, thread): &(usize, &Thread)| !thread.is_finished && thread.waits_for.is_none();
         let next = self.threads.iter().enumerate().filter(runnable).max_by_key(|(_, thread)| thread.priority);
         let outcome = match next {
             Some(_) if self.steps > STEPS_MAX => Err("the threads make no progress".into()),
             Some((next, _)) => return self.running = next,
-            None if self.threads.iter().all(|thread| thread.has_ended) => Ok(()),
+            None if self.threads.iter().all(|thread| thread.is_finished) => Ok(()),
             None => Err("deadlock: all threads are blocked".into()),
         };
         self.outcome.get_or_insert(outcome);
@@ -68,28 +68,29 @@ impl SchedulerState {
 }
 
 impl Scheduler {
-    /// Changes the state, and returns when it is the turn of thread `own` again. After a failure it never is.
-    fn switch(&self, own: usize, change: impl FnOnce(&mut SchedulerState)) {
+    /// Updates the state and blocks until thread `id` is scheduled again, which never happens after a
+    /// failure.
+    fn switch(&self, id: usize, change: impl FnOnce(&mut SchedulerState)) {
         let mut state = self.state.lock();
         state.steps += 1;
         change(&mut state);
         state.choose();
-        if state.running != own || state.outcome.is_some() {
+        if state.running != id || state.outcome.is_some() {
             self.changed.notify_all();
-            self.changed.wait_while(&mut state, |state| state.running != own || state.outcome.is_some());
+            self.changed.wait_while(&mut state, |state| state.running != id || state.outcome.is_some());
         }
     }
 
-    /// Runs `work` as thread `own`, when it is its turn.
-    fn run_thread(self: Arc<Self>, own: usize, work: impl FnOnce()) {
-        CURRENT.set(Some((Arc::clone(&self), own)));
-        self.changed.wait_while(&mut self.state.lock(), |state| state.running != own);
+    /// Runs `work` as thread `id` once it is scheduled.
+    fn run_thread(self: Arc<Self>, id: usize, work: impl FnOnce()) {
+        CURRENT.set(Some((Arc::clone(&self), id)));
+        self.changed.wait_while(&mut self.state.lock(), |state| state.running != id);
         let result = catch_unwind(AssertUnwindSafe(work));
         let mut state = self.state.lock();
         if result.is_err() {
             state.outcome.get_or_insert(Err("a thread has panicked, see above".into()));
         }
-        state.threads[own].has_ended = true;
+        state.threads[id].is_finished = true;
         state.choose();
         self.changed.notify_all();
     }
@@ -104,39 +105,39 @@ pub(super) fn is_exploring() -> bool {
 }
 
 /// A scheduling point: another thread may run before this call returns.
-pub(super) fn point() {
-    let Some((scheduler, own)) = current() else { return };
-    scheduler.switch(own, |state| {
+pub(super) fn schedule_point() {
+    let Some((scheduler, id)) = current() else { return };
+    scheduler.switch(id, |state| {
         if state.random.random_ratio(1, state.change_every) {
-            state.threads[own].priority = -state.steps;
+            state.threads[id].priority = -state.steps;
         }
     });
 }
 
 /// Lets all other threads run first.
 pub(super) fn yield_now() {
-    let Some((scheduler, own)) = current() else { return };
-    scheduler.switch(own, |state| state.threads[own].priority = -state.steps);
+    let Some((scheduler, id)) = current() else { return };
+    scheduler.switch(id, |state| state.threads[id].priority = -state.steps);
 }
 
 /// Waits until another thread calls [`wake`] for the resource.
 pub(super) fn wait_for(resource: Resource) {
-    let Some((scheduler, own)) = current() else { return };
-    scheduler.switch(own, |state| state.threads[own].waits_for = Some(resource));
+    let Some((scheduler, id)) = current() else { return };
+    scheduler.switch(id, |state| state.threads[id].waits_for = Some(resource));
 }
 
 pub(super) fn wake(resource: Resource) {
     let Some((scheduler, _)) = current() else { return };
     for thread in &mut scheduler.state.lock().threads {
-        thread.waits_for.take_if(|flush_future| *flush_future == resource);
+        thread.waits_for.take_if(|awaited| *awaited == resource);
     }
 }
 
 /// Returns `work` for a new thread, which takes part in the exploration if the current thread does.
 pub(super) fn scheduled(work: impl FnOnce() + Send + 'static) -> Box<dyn FnOnce() + Send> {
     let Some((scheduler, _)) = current() else { return Box::new(work) };
-    let own = scheduler.state.lock().add_thread();
-    Box::new(move || scheduler.run_thread(own, work))
+    let id = scheduler.state.lock().add_thread();
+    Box::new(move || scheduler.run_thread(id, work))
 }
 
 /// Returns a number below `bound` that the seed of the exploration determines.
@@ -156,21 +157,21 @@ pub(crate) fn explore(runs: u64, test: fn()) {
             text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
         range.unwrap_or_else(|| panic!("SAMYAMA_INTERLEAVINGS is `{text}`; expected a range such as 0..1000"))
     });
-    let began = std::time::Instant::now();
+    let started = std::time::Instant::now();
     for seed in seeds {
         let mut random = SmallRng::seed_from_u64(seed);
         let change_every = 2 << random.random_range(0..7);
         let mut state =
             SchedulerState { random, threads: Vec::new(), running: 0, steps: 0, change_every, outcome: None };
-        let own = state.add_thread();
+        let id = state.add_thread();
         let scheduler = Arc::new(Scheduler { state: Mutex::new(state), changed: Condvar::new() });
         let first = Arc::clone(&scheduler);
-        std::thread::spawn(move || first.run_thread(own, test));
+        std::thread::spawn(move || first.run_thread(id, test));
         let mut state = scheduler.state.lock();
         scheduler.changed.wait_while(&mut state, |state| state.outcome.is_none());
-        if let Some(Err(why)) = &state.outcome {
-            let (end, took) = (seed + 1, began.elapsed());
-            panic!("{why}. Found after {took:.1?}; SAMYAMA_INTERLEAVINGS={seed}..{end} reproduces it");
+        if let Some(Err(reason)) = &state.outcome {
+            let (end, elapsed) = (seed + 1, started.elapsed());
+            panic!("{reason}. Found after {elapsed:.1?}; SAMYAMA_INTERLEAVINGS={seed}..{end} reproduces it");
         }
     }
 }
@@ -184,7 +185,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "a thread has panicked")]
-    fn a_lost_update_is_found() {
+    fn a_lost_update_is_detected() {
         explore(200, || {
             let counter = Arc::new(Mutex::new(0));
             let increment = move || {
@@ -199,11 +200,11 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "deadlock")]
-    fn a_deadlock_is_found() {
+    fn a_deadlock_is_detected() {
         explore(200, || {
             let locks = Arc::new([Mutex::new(()), Mutex::new(())]);
-            let same = Arc::clone(&locks);
-            spawn_thread("other", move || drop((same[1].lock(), same[0].lock()))).unwrap();
+            let shared = Arc::clone(&locks);
+            spawn_thread("other", move || drop((shared[1].lock(), shared[0].lock()))).unwrap();
             drop((locks[0].lock(), locks[1].lock()));
         });
     }

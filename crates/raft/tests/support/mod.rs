@@ -26,13 +26,13 @@ pub type Payloads = Vec<(u64, Vec<u8>)>;
 pub struct Journal(pub Arc<Mutex<Payloads>>);
 
 /// A point-in-time copy for a snapshot.
-struct Frozen(Vec<(u64, Vec<u8>)>);
+struct JournalSnapshot(Vec<(u64, Vec<u8>)>);
 
 /// A snapshot that contains this payload is not finished while a test holds `SNAPSHOT_GATE`.
 pub const GATED: &str = "waits at the gate";
 pub static SNAPSHOT_GATE: Mutex<()> = Mutex::new(());
 
-impl SnapshotSource for Frozen {
+impl SnapshotSource for JournalSnapshot {
     fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         for (index, payload) in &self.0 {
             if payload == GATED.as_bytes() {
@@ -49,18 +49,18 @@ impl SnapshotSource for Frozen {
 fn decode(input: &mut dyn Read) -> io::Result<StagedState> {
     let mut entries: Vec<(u64, Vec<u8>)> = Vec::new();
     loop {
-        let mut head = [0; 12];
-        match input.read_exact(&mut head) {
+        let mut header = [0; 12];
+        match input.read_exact(&mut header) {
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(Box::new(entries)),
             other => other?,
         }
-        let mut payload = vec![0; u32::from_le_bytes(head[8..].try_into().unwrap()) as usize];
+        let mut payload = vec![0; u32::from_le_bytes(header[8..].try_into().unwrap()) as usize];
         input.read_exact(&mut payload)?;
         if payload.starts_with(b"slow to decode") {
             // This simulates a large snapshot. It takes longer than a peer may be silent.
             std::thread::sleep(Duration::from_secs(1));
         }
-        entries.push((u64::from_le_bytes(head[..8].try_into().unwrap()), payload));
+        entries.push((u64::from_le_bytes(header[..8].try_into().unwrap()), payload));
     }
 }
 
@@ -79,7 +79,7 @@ impl StateMachine for Journal {
             .collect()
     }
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
-        Box::new(Frozen(self.0.lock().unwrap().clone()))
+        Box::new(JournalSnapshot(self.0.lock().unwrap().clone()))
     }
     fn decode_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {
         decode
@@ -103,13 +103,13 @@ pub struct Member {
 }
 
 impl Member {
-    pub fn block<T>(&self, future: impl Future<Output = T>) -> T {
+    pub fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
         self.runtime.as_ref().unwrap().block_on(future)
     }
 
     pub fn propose(&self, payload: &str) -> Result<(LogIndex, Applied), ProposeError> {
         let proposal = self.node.propose(Bytes::copy_from_slice(payload.as_bytes()));
-        self.block(async {
+        self.block_on(async {
             tokio::time::timeout(Duration::from_secs(5), proposal).await.unwrap_or(Err(ProposeError::Unknown))
         })
     }
@@ -168,17 +168,17 @@ pub fn config(id: MemberId, members: &BTreeMap<MemberId, NodeAddress>, directory
 pub fn start(config: &NodeConfig) -> io::Result<Member> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let journal = Journal::default();
-    let starting = async {
+    let startup = async {
         let process = RaftProcess::start(config.clone(), Arc::new(NoStreams)).await?;
         let node = process.open_system_group(Box::new(journal.clone())).await?;
         Ok::<_, io::Error>((process, node))
     };
-    let (process, node) = runtime.block_on(starting)?;
+    let (process, node) = runtime.block_on(startup)?;
     Ok(Member { process, node, journal, runtime: Some(runtime) })
 }
 
 /// Starts a node whose previous run may have just crashed. That run releases the directory's lock and the
-/// port only when its last task has ended, a moment later. Any other error is returned immediately.
+/// port only when its last task has ended. Any other error is returned immediately.
 pub fn restart(config: &NodeConfig) -> io::Result<Member> {
     wait("the previous run to release its directory and its port", || match start(config) {
         Err(error) if matches!(error.kind(), io::ErrorKind::AlreadyExists | io::ErrorKind::AddrInUse) => None,
@@ -193,7 +193,7 @@ impl Cluster {
             .map(|id| (id, NodeAddress { peer: address(), bolt: String::new(), http: String::new() }))
             .collect();
         let secret = directory.path().join("secret");
-        std::fs::write(&secret, "a secret of a test, longer than 43 characters").unwrap();
+        std::fs::write(&secret, "a test secret that is longer than 43 characters").unwrap();
         std::fs::set_permissions(&secret, Permissions::from_mode(0o600)).unwrap();
         let mut cluster = Cluster { configs: BTreeMap::new(), members: BTreeMap::new(), directory };
         for id in 1..=size {
@@ -226,19 +226,19 @@ impl Cluster {
         })
     }
 
-    /// Proposes until a leader accepts the payload, and returns its index. The payload is then certainly
+    /// Proposes until a leader accepts the payload, and returns its index. The payload is then definitely
     /// committed.
     pub fn write(&self, payload: &str) -> LogIndex {
         wait("a write to be accepted", || self.members[&self.leader()].propose(payload).ok()).0
     }
 
-    /// Waits until a member reports a snapshot. It does so a moment after its state machine has installed one.
+    /// Waits until a member reports a snapshot. It does so shortly after its state machine has installed one.
     pub fn wait_for_snapshot(&self, id: MemberId) {
         wait("a snapshot", || (self.members[&id].node.status().snapshot_index > 0).then_some(()));
     }
 
     /// Waits until all running members have applied the same payloads, and returns these.
-    pub fn wait_equal(&self) -> Vec<String> {
+    pub fn wait_converged(&self) -> Vec<String> {
         wait("all members to have the same journal", || {
             let mut all = self.members.values().map(Member::payloads);
             let first = all.next()?;
@@ -249,7 +249,7 @@ impl Cluster {
 }
 
 /// Waits until `condition` returns Some, for up to two minutes.
-pub fn wait<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
+pub fn wait<T>(message: &str, mut condition: impl FnMut() -> Option<T>) -> T {
     // The limit is long because snapshots are built by threads of low priority, which get little time while
     // all tests run.
     let deadline = Instant::now() + Duration::from_secs(120);
@@ -257,7 +257,7 @@ pub fn wait<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = condition() {
             return found;
         }
-        assert!(Instant::now() < deadline, "waited two minutes for {what}");
+        assert!(Instant::now() < deadline, "waited two minutes for {message}");
         std::thread::sleep(Duration::from_millis(2));
     }
 }

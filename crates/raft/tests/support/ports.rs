@@ -27,7 +27,8 @@ static BLOCKS: Mutex<Vec<Block>> = Mutex::new(Vec::new());
 pub fn address() -> String {
     let mut blocks = BLOCKS.lock().unwrap();
     loop {
-        if let Some(port) = blocks.last_mut().and_then(|block| block.unused.find(|port| is_free(*port))) {
+        if let Some(port) = blocks.last_mut().and_then(|block| block.unused.find(|port| is_available(*port)))
+        {
             return format!("127.0.0.1:{port}");
         }
         blocks.push(reserve_block());
@@ -51,6 +52,6 @@ fn ephemeral_start() -> u16 {
     start.filter(|start| *start > FIRST_PORT + BLOCK_SIZE).unwrap_or(DEFAULT_EPHEMERAL_START)
 }
 
-fn is_free(port: u16) -> bool {
+fn is_available(port: u16) -> bool {
     TcpListener::bind(("127.0.0.1", port)).is_ok()
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use samyama_exec::IsolationLevel;
 use samyama_graph::{Action, Direction, Graph, Map, NodeId, Privilege, Resource, Segment, Value};
-use samyama_raft::replicas::WantedGroup;
+use samyama_raft::replicas::DesiredGroup;
 use samyama_raft::{GroupId, NodeAddress};
 
 use super::{Alias, DatabaseRecord, DatabaseScope, NO_GROUP, PUBLIC, SYSTEM, SystemCatalog, User};
@@ -73,13 +73,13 @@ impl SystemNode {
 
     /// Returns None for an unknown action, which no statement can require.
     fn privilege(&self) -> Option<(DatabaseScope, Privilege)> {
-        let named = |key| Some(self.text(key)).filter(|name| &**name != "*");
+        let non_wildcard = |key| Some(self.text(key)).filter(|name| &**name != "*");
         let kind = self.text("segment");
         let action = match Action::from_name(&self.text("action"))? {
             Action::Execute if &*kind == "FUNCTION" => Action::ExecuteFunction,
             action => action,
         };
-        let segment = match (&*kind, named("pattern")) {
+        let segment = match (&*kind, non_wildcard("pattern")) {
             ("NODE", label) => Segment::Nodes(label),
             ("RELATIONSHIP", type_name) => Segment::Relationships(type_name),
             (_, None) => Segment::All,
@@ -87,11 +87,11 @@ impl SystemNode {
             (_, Some(pattern)) => Segment::Glob(pattern),
         };
         let part = if &*self.text("resource") == "label" { Resource::Label } else { Resource::Property };
-        let scope = match named("graph") {
+        let scope = match non_wildcard("graph") {
             Some(name) if &*name == "HOME" => DatabaseScope::Home,
             name => name.map_or(DatabaseScope::All, DatabaseScope::Named),
         };
-        let resource = named("part").map_or(Resource::All, part);
+        let resource = non_wildcard("part").map_or(Resource::All, part);
         Some((scope, Privilege { is_denied: self.flag("denied"), action, segment, resource }))
     }
 
@@ -113,7 +113,7 @@ impl SystemNode {
             default_isolation: IsolationLevel::named(&self.text("defaultIsolation")).unwrap_or_default(),
             created_ms: self.get("createdMillis", number).unwrap_or(0),
             has_topology: self.properties.contains_key("primariesCount"),
-            wanted: WantedGroup {
+            desired: DesiredGroup {
                 name: self.text("name"),
                 initial_members: self
                     .list("initialMembers", number)
@@ -131,11 +131,11 @@ impl SystemNode {
     }
 
     fn alias(&self) -> Alias {
-        let own = self
+        let properties = self
             .properties
             .iter()
             .filter_map(|(key, value)| Some((key.strip_prefix("property.")?.into(), value.clone())));
-        Alias { database: self.text("database"), properties: Arc::new(Map::from_pairs(own)) }
+        Alias { database: self.text("database"), properties: Arc::new(Map::from_pairs(properties)) }
     }
 }
 

@@ -13,7 +13,7 @@ use samyama_base::watch;
 use samyama_exec::ExternalUser;
 use samyama_exec::IsolationLevel;
 use samyama_graph::{Action, Graph, Map, Privilege, Rights, Segment};
-use samyama_raft::replicas::WantedGroup;
+use samyama_raft::replicas::DesiredGroup;
 use samyama_raft::{GroupId, MemberId, MemberStatus};
 
 pub use self::derive::{SystemNode, nodes};
@@ -81,12 +81,12 @@ pub struct DatabaseRecord {
     pub is_read_only: bool,
     pub capture_mode: CaptureMode,
     pub default_isolation: IsolationLevel,
-    /// When it was created, in milliseconds since 1970.
+    /// When it was created, in milliseconds since the epoch.
     pub created_ms: u64,
     /// Whether it has an explicit TOPOLOGY. Otherwise it runs on all cluster members.
     pub has_topology: bool,
     /// The desired state and placement.
-    pub wanted: WantedGroup,
+    pub desired: DesiredGroup,
 }
 
 impl DatabaseRecord {

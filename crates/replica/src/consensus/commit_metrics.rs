@@ -58,12 +58,12 @@ impl Drop for InFlight {
 impl<L: ProposalLog> ProposalLog for Measured<L> {
     fn propose(&self, payload: Bytes) -> Boxed<Result<(LogIndex, Applied), ProposeError>> {
         let in_flight = InFlight::new(&self.metrics, payload.len() as u64);
-        let began = Instant::now();
+        let started = Instant::now();
         let outcome = self.inner.propose(payload);
         Box::pin(async move {
             let outcome = outcome.await;
             if outcome.is_ok() {
-                in_flight.metrics.seconds.observe(began.elapsed());
+                in_flight.metrics.seconds.observe(started.elapsed());
             }
             outcome
         })
@@ -77,7 +77,7 @@ impl<L: ProposalLog> ProposalLog for Measured<L> {
         self.inner.may_lead()
     }
 
-    fn shortage(&self) -> Option<Arc<str>> {
-        self.inner.shortage()
+    fn disk_full_reason(&self) -> Option<Arc<str>> {
+        self.inner.disk_full_reason()
     }
 }

@@ -58,17 +58,17 @@ impl Consensus {
     }
 
     /// Returns a read index if this node holds a valid leader lease.
-    pub fn leased_index(&self) -> Option<LogIndex> {
+    pub fn lease_read_index(&self) -> Option<LogIndex> {
         match self {
-            Consensus::Raft(raft) => raft.leased_index(),
+            Consensus::Raft(raft) => raft.lease_read_index(),
             Consensus::InMemory(_) => None,
         }
     }
 
     /// Returns the highest commit index sent to followers, which may apply it before this node does.
-    pub fn committed_elsewhere(&self) -> LogIndex {
+    pub fn commit_index_sent(&self) -> LogIndex {
         match self {
-            Consensus::Raft(raft) => raft.committed_elsewhere(),
+            Consensus::Raft(raft) => raft.commit_index_sent(),
             Consensus::InMemory(_) => 0,
         }
     }
@@ -167,16 +167,16 @@ impl ProposalLog for Consensus {
     fn may_lead(&self) -> bool {
         match self {
             Consensus::Raft(raft) => {
-                let own = raft.status().id;
-                raft.leader().borrow().is_none_or(|leader| leader == own)
+                let node_id = raft.status().id;
+                raft.leader().borrow().is_none_or(|leader| leader == node_id)
             }
             Consensus::InMemory(in_memory) => (in_memory.is_online)(),
         }
     }
 
-    fn shortage(&self) -> Option<Arc<str>> {
+    fn disk_full_reason(&self) -> Option<Arc<str>> {
         match self {
-            Consensus::Raft(raft) => raft.log().shortage(),
+            Consensus::Raft(raft) => raft.log().disk_full_reason(),
             Consensus::InMemory(_) => None,
         }
     }
@@ -241,7 +241,7 @@ impl InMemoryLog {
         let InMemoryState { machine, index } = &mut *state;
         let entry = CommittedEntry { index: *index, leader: self.leadership(), payload };
         let applied = panics::contained(|| {
-            failpoints::pass(Failpoint::Apply);
+            failpoints::hit(Failpoint::Apply);
             machine.apply(vec![entry])
         });
         match applied {
@@ -291,7 +291,7 @@ impl InMemoryLog {
             log_bytes: 0,
             sync_pending_ms: 0,
             quorum_acked_ms_ago: Some(0),
-            shortage: None,
+            disk_full_reason: None,
             fatal: None,
         }
     }

@@ -8,7 +8,7 @@ use samyama_base::panics::PanicId;
 use samyama_exec::{ErrorKind, ExecError};
 
 /// Returns the message for a statement that is known to have changed nothing.
-pub fn unchanged_message(id: PanicId) -> String {
+pub fn panic_message(id: PanicId) -> String {
     format!(
         "The statement failed with an internal error. It had no effect, and the node is still running. \
          Please report this bug with the statement and entry {id} of the server log."
@@ -16,13 +16,13 @@ pub fn unchanged_message(id: PanicId) -> String {
 }
 
 /// Returns the same message as the error of a statement.
-pub fn error_unchanged(id: PanicId) -> ExecError {
+pub fn panic_error(id: PanicId) -> ExecError {
     ExecError {
         kind: ErrorKind::Internal,
         code: codes::UNKNOWN_ERROR,
         gql_status: gql::INTERNAL_ERROR,
         error_type: "",
         detail: "",
-        message: unchanged_message(id),
+        message: panic_message(id),
     }
 }

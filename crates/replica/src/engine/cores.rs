@@ -45,7 +45,7 @@ impl Cores {
     /// wait for each other's helpers.
     fn helpers(&self) -> Option<Arc<ThreadPool>> {
         let (mut helpers, process) = (self.helpers.lock(), std::process::id());
-        if helpers.as_ref().is_none_or(|(starter, _)| *starter != process) {
+        if helpers.as_ref().is_none_or(|(pid, _)| *pid != process) {
             let builder =
                 ThreadPoolBuilder::new().num_threads(self.count).thread_name(|_| "samyama-helper".into());
             let prepare = |_| {
@@ -63,9 +63,9 @@ impl Cores {
     /// Runs `work` if a core is still free, and returns how long it took.
     fn help(&self, work: impl FnOnce()) -> Option<Duration> {
         let _busy = (self.free() > 0).then(|| self.occupy())?;
-        let began = Instant::now();
+        let started = Instant::now();
         // Reads have no side effects, and the statement redoes the work of a helper that panicked.
-        panics::contained(work).ok().map(|()| began.elapsed())
+        panics::contained(work).ok().map(|()| started.elapsed())
     }
 }
 
@@ -74,16 +74,16 @@ impl SpareCores for Cores {
         self.count.saturating_sub(self.busy.load(Ordering::Relaxed).max(1))
     }
 
-    fn share(&self, helpers: usize, help: &(dyn Fn(usize) + Sync), own: &mut dyn FnMut()) -> Vec<Duration> {
+    fn share(&self, helpers: usize, help: &(dyn Fn(usize) + Sync), local: &mut dyn FnMut()) -> Vec<Duration> {
         let mut times = vec![None; helpers];
         match self.helpers() {
             Some(pool) => pool.in_place_scope(|scope| {
                 for (number, time) in times.iter_mut().enumerate() {
                     scope.spawn(move |_| *time = self.help(|| help(number)));
                 }
-                own();
+                local();
             }),
-            None => own(),
+            None => local(),
         }
         times.into_iter().flatten().collect()
     }

@@ -20,13 +20,13 @@ use samyama_exec::{
 };
 use samyama_graph::{Draft, Effect, Graph, Map, ReadScope, SchemaBuild, Value, View};
 
-use self::contained::error_unchanged;
+use self::contained::panic_error;
 use self::cores::CORES;
 use crate::entry::encoding_bytes;
 use crate::history::record::Origin;
 use crate::host::{self, Host};
 use crate::keys::TransactionKeys;
-use crate::limits::{ENTRY_BYTES_TARGET, INLINE_READ_BUDGET, WRITE_ROWS_BYTES_FREE, WRITER_BUDGET};
+use crate::limits::{ENTRY_BYTES_TARGET, INLINE_READ_BUDGET, UNRESERVED_ROWS_BYTES, WRITER_BUDGET};
 
 pub enum Program {
     Plan(Arc<Plan>),
@@ -79,7 +79,7 @@ pub struct Statement {
     pub keys: TransactionKeys,
     /// Whether to log the keys even if the statement changes nothing. Required if it may be retried or an
     /// earlier attempt may still arrive.
-    pub takes_key: bool,
+    pub claims_key: bool,
     /// A hash of the text and the parameters. It is only set with an idempotency key.
     pub digest: u128,
     pub waits: CompletedWaits,
@@ -96,7 +96,7 @@ pub struct TransactionListing {
 }
 
 impl TransactionListing {
-    pub(crate) fn show_blocker(&self, number: u64) {
+    pub(crate) fn set_blocker(&self, number: u64) {
         self.blocked_by.iter().for_each(|shown| shown.store(number, Ordering::Relaxed));
     }
 }
@@ -156,12 +156,12 @@ impl Statement {
 
     /// Runs `work` and records whether a pool execution exceeded `long_after`. If the previous one did,
     /// returns None on a shared thread, where the work would be wasted.
-    fn unless_long<T>(&self, run_on: RunOn, long_after: Duration, work: impl FnOnce() -> T) -> Option<T> {
+    fn run_unless_slow<T>(&self, run_on: RunOn, long_after: Duration, work: impl FnOnce() -> T) -> Option<T> {
         match (self.was_long(), run_on) {
             (Some(was_long), RunOn::SharedThreadUntil(_)) if was_long.load(Ordering::Relaxed) => None,
             (Some(was_long), RunOn::Pool) => {
-                let (began, result) = (Instant::now(), work());
-                was_long.store(began.elapsed() > long_after, Ordering::Relaxed);
+                let (started, result) = (Instant::now(), work());
+                was_long.store(started.elapsed() > long_after, Ordering::Relaxed);
                 Some(result)
             }
             _ => Some(work()),
@@ -286,20 +286,20 @@ pub fn run_write(
     };
     draft.act_for(statement.security.rights.as_ref());
     let result = panics::contained(|| {
-        failpoints::pass(if matches!(run_on, RunOn::Pool) {
+        failpoints::hit(if matches!(run_on, RunOn::Pool) {
             Failpoint::WriteOnPool
         } else {
             Failpoint::Write
         });
-        failpoints::pass(Failpoint::StackOverflow);
+        failpoints::hit(Failpoint::StackOverflow);
         let run = || statement.metered(|| execute_write(host, statement, draft, run_on, concurrency));
         let skipped = || Err(Failed { error: ExecError::budget_spent(), dirty: false });
-        let result = statement.unless_long(run_on, WRITER_BUDGET, run).unwrap_or_else(skipped)?;
+        let result = statement.run_unless_slow(run_on, WRITER_BUDGET, run).unwrap_or_else(skipped)?;
         check(true).map(|()| result)
     });
     // Always reset, because the next statement on this draft may belong to another user.
     draft.act_for(None);
-    match result.unwrap_or_else(|id| Err(Failed { error: error_unchanged(id), dirty: true })) {
+    match result.unwrap_or_else(|id| Err(Failed { error: panic_error(id), dirty: true })) {
         Ok(result) => {
             Ok(WriteResult { ids: Some(ids), effects_bytes: effects_bytes(&result.effects), ..result })
         }
@@ -353,14 +353,14 @@ fn execute_write(
             }
         }
         let finished = execution.finish();
-        let reserve = |bytes: usize, bytes_free: usize| {
-            let memory = statement.resources.memory.as_ref().filter(|_| bytes > bytes_free);
+        let reserve = |bytes: usize, unreserved_bytes: usize| {
+            let memory = statement.resources.memory.as_ref().filter(|_| bytes > unreserved_bytes);
             memory
                 .map(|memory| Reservation::new(Arc::clone(memory), bytes))
                 .transpose()
                 .map_err(|error| Failed { error, dirty: true })
         };
-        result.rows_memory = reserve(bytes, WRITE_ROWS_BYTES_FREE)?;
+        result.rows_memory = reserve(bytes, UNRESERVED_ROWS_BYTES)?;
         result.entry_memory = reserve(encoding_bytes(&finished.effects), ENTRY_BYTES_TARGET)?;
         (result.effects, result.builds) = (finished.effects, finished.builds);
         result.draft_bytes = finished.draft_bytes;
@@ -403,14 +403,14 @@ pub fn run_read(
     require_loaded(view)?;
     statement.security.check_current()?;
     let result = panics::contained(|| {
-        failpoints::pass(if matches!(run_on, RunOn::Pool) { Failpoint::ReadOnPool } else { Failpoint::Read });
+        failpoints::hit(if matches!(run_on, RunOn::Pool) { Failpoint::ReadOnPool } else { Failpoint::Read });
         let run =
             || statement.metered(|| execute_read(statement, &statement.security.sees(view), run_on, sink));
         statement
-            .unless_long(run_on, INLINE_READ_BUDGET / 2, run)
+            .run_unless_slow(run_on, INLINE_READ_BUDGET / 2, run)
             .unwrap_or_else(|| Err(ExecError::budget_spent()))
     });
-    result.unwrap_or_else(|id| Err(error_unchanged(id)))
+    result.unwrap_or_else(|id| Err(panic_error(id)))
 }
 
 fn execute_read(

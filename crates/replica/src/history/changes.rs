@@ -95,9 +95,9 @@ pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usiz
     }
     touches.sort_unstable();
     let key_constraints = graph.constraints().filter(|constraint| constraint.kind == ConstraintKind::Key);
-    let identifying = key_constraints.flat_map(|constraint| constraint.keys.iter().copied()).collect();
+    let key_properties = key_constraints.flat_map(|constraint| constraint.keys.iter().copied()).collect();
     let mut transaction =
-        NetChanges { graph, undo_log, touches: &touches, identifying, nodes_before: BTreeMap::new() };
+        NetChanges { graph, undo_log, touches: &touches, key_properties, nodes_before: BTreeMap::new() };
     let (mut by_rank, mut bytes): ([Vec<u8>; 6], _) = (Default::default(), 0);
     let mut encoded = Vec::new();
     let mut add = |id| {
@@ -173,7 +173,7 @@ struct NetChanges<'a> {
     /// The entity and the offset of each effect in the undo log, in ascending order.
     touches: &'a [(Id, usize)],
     /// The properties of all key constraints.
-    identifying: BTreeSet<KeyId>,
+    key_properties: BTreeSet<KeyId>,
     /// Caches the prior state of modified endpoints of deleted relationships, since many relationships can
     /// share a node.
     nodes_before: BTreeMap<NodeId, NodeIdentity>,
@@ -192,12 +192,12 @@ impl NetChanges<'_> {
                 };
                 let keys = self.keys([EntityKind::Relationship(ends.type_id)], |key| state.get(key));
                 let (start, end) =
-                    (self.end(ends.start, after.is_none())?, self.end(ends.end, after.is_none())?);
+                    (self.endpoint(ends.start, after.is_none())?, self.endpoint(ends.end, after.is_none())?);
                 ChangedEntity::Relationship { id, type_id: ends.type_id, keys, start, end }
             }
         };
         if let (Some(before), Some(after)) = (&mut before, &mut after) {
-            let (removed, added) = (before.without(after), after.without(before));
+            let (removed, added) = (before.difference(after), after.difference(before));
             if [&removed, &added].iter().all(|state| state.labels.is_empty() && state.properties.is_empty()) {
                 return Ok(None);
             }
@@ -213,7 +213,9 @@ impl NetChanges<'_> {
         let graph = self.graph;
         let written = if mode == CaptureMode::Full { None } else { self.written_keys(id)? };
         let is_needed = |key| {
-            written.as_ref().is_none_or(|written| written.contains(&key) || self.identifying.contains(&key))
+            written
+                .as_ref()
+                .is_none_or(|written| written.contains(&key) || self.key_properties.contains(&key))
         };
         Ok(match id {
             Id::Node(id) => graph.node_exists(id).then(|| State {
@@ -289,7 +291,7 @@ impl NetChanges<'_> {
     }
 
     /// Returns a relationship endpoint as of before or after the transaction.
-    fn end(&mut self, id: NodeId, is_before: bool) -> Result<NodeIdentity, FormatError> {
+    fn endpoint(&mut self, id: NodeId, is_before: bool) -> Result<NodeIdentity, FormatError> {
         if !is_before || self.touches_of(Id::Node(id)).is_empty() {
             let labels: Vec<_> = self.graph.labels(id).collect();
             let keys = self
@@ -325,7 +327,7 @@ impl State {
     }
 
     fn find(&self, key: KeyId) -> Result<usize, usize> {
-        self.properties.binary_search_by_key(&key, |(own, _)| *own)
+        self.properties.binary_search_by_key(&key, |(other, _)| *other)
     }
 
     fn set(&mut self, key: KeyId, value: Value) {
@@ -338,7 +340,7 @@ impl State {
     }
 
     /// Returns the labels and properties that are missing or different in `other`.
-    fn without(&self, other: &State) -> State {
+    fn difference(&self, other: &State) -> State {
         let labels = self.labels.iter().filter(|label| other.labels.binary_search(label).is_err());
         let properties = self.properties.iter().filter(|(key, value)| !identical(value, &other.get(*key)));
         State { labels: labels.copied().collect(), properties: properties.cloned().collect() }

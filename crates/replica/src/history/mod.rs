@@ -46,7 +46,7 @@ pub struct History {
 
 impl History {
     /// Returns an empty history starting at this position.
-    pub fn after(position: Position) -> Self {
+    pub fn starting_at(position: Position) -> Self {
         Self { tail_base: position, last: position, ..Self::default() }
     }
 
@@ -59,7 +59,7 @@ impl History {
         self.last
     }
 
-    /// Returns the number after which every transaction is kept with its changes.
+    /// Returns the number after which every transaction is retained with its changes.
     pub fn feed_base(&self) -> u64 {
         self.base().number.max(self.last_uncaptured)
     }
@@ -122,7 +122,7 @@ impl History {
         while self.bytes() > bytes_max && self.pop().is_some() {}
     }
 
-    /// Drops the transactions that were committed before this time, in microseconds since 1970.
+    /// Drops the transactions that were committed before this time, in microseconds since the epoch.
     pub fn drop_before(&mut self, time_us: u64) {
         let first_us = |history: &Self| {
             let mut bytes = history.sealed.front().map_or(&history.tail[..], |segment| &segment.bytes);
@@ -132,7 +132,7 @@ impl History {
             && let Some(oldest) = self.pop()
         {
             if oldest.last.commit_us >= time_us {
-                let rest = oldest.without(|record| record.position.commit_us < time_us);
+                let rest = oldest.skip_while(|record| record.position.commit_us < time_us);
                 self.sealed_bytes += rest.bytes.len();
                 self.sealed.push_front(rest);
             }
@@ -161,9 +161,9 @@ impl History {
 
     /// Returns the position after a transaction, or None if that is not known.
     pub fn position(&self, number: u64) -> Option<Position> {
-        let at_an_end = [self.last, self.base()].into_iter().find(|position| position.number == number);
-        at_an_end.or_else(|| {
-            Some(self.segment_with(number)?.without(|record| record.position.number <= number).base)
+        let boundary = [self.last, self.base()].into_iter().find(|position| position.number == number);
+        boundary.or_else(|| {
+            Some(self.segment_with(number)?.skip_while(|record| record.position.number <= number).base)
         })
     }
 
@@ -173,7 +173,7 @@ impl History {
         let Some(segment) = self.first_segment(|last| last.commit_us > time_us) else {
             return (self.last.commit_us <= time_us).then_some(self.last);
         };
-        Some(segment.without(|record| record.position.commit_us <= time_us).base)
+        Some(segment.skip_while(|record| record.position.commit_us <= time_us).base)
             .filter(|found| found.commit_us <= time_us)
     }
 
@@ -182,7 +182,7 @@ impl History {
     pub fn segments_after(&self, number: u64, bytes_max: usize) -> Option<Vec<HistorySegment>> {
         let (mut found, mut bytes, mut last) = (Vec::new(), 0, number);
         while last < self.last.number && bytes < bytes_max {
-            let segment = self.segment_with(last + 1)?.without(|record| record.position.number <= last);
+            let segment = self.segment_with(last + 1)?.skip_while(|record| record.position.number <= last);
             (bytes, last) = (bytes + segment.bytes.len(), segment.last.number);
             found.push(segment);
         }
@@ -202,7 +202,7 @@ impl History {
     /// Reads and verifies the output of [`History::write`], retaining the newest `bytes_max` bytes.
     pub(crate) fn read(input: &mut dyn Read, bytes_max: usize) -> io::Result<Self> {
         let (base, last_uncaptured, count): (_, _, u64) = read_block(input, "the history header", 64)?;
-        let mut history = Self { last_uncaptured, ..Self::after(base) };
+        let mut history = Self { last_uncaptured, ..Self::starting_at(base) };
         for _ in 0..count {
             let segment = HistorySegment::read(input)?;
             if segment.base != history.last {

@@ -28,7 +28,7 @@ pub struct Origin {
 pub struct OriginConnection {
     /// The node that ran the transaction.
     pub node: u64,
-    /// When the transaction began, in microseconds since 1970.
+    /// When the transaction began, in microseconds since the epoch.
     pub start_us: u64,
     pub is_bolt: bool,
     /// None if the client has no socket to that node.
@@ -37,8 +37,8 @@ pub struct OriginConnection {
 
 impl Origin {
     /// Merges in metadata set by `tx.setMetaData`.
-    pub fn add_metadata(&mut self, more: &Map) {
-        for (key, value) in more.iter() {
+    pub fn add_metadata(&mut self, extra: &Map) {
+        for (key, value) in extra.iter() {
             Arc::make_mut(self.metadata.get_or_insert_default()).insert(Arc::clone(key), value.clone());
         }
     }
@@ -51,9 +51,12 @@ impl Origin {
     }
 
     fn write(&self, has_connection: bool, out: &mut Vec<u8>) {
-        out.put_text(self.user.as_deref().unwrap_or_default());
-        out.put_text(self.impersonator.as_deref().unwrap_or_default());
-        encode_value(&self.metadata.clone().map_or(Value::Null, |map| plain(&Value::Map(map), 0)), out);
+        out.put_str(self.user.as_deref().unwrap_or_default());
+        out.put_str(self.impersonator.as_deref().unwrap_or_default());
+        encode_value(
+            &self.metadata.clone().map_or(Value::Null, |map| strip_entities(&Value::Map(map), 0)),
+            out,
+        );
         if has_connection {
             let OriginConnection { node, start_us, is_bolt, client } = self.connection;
             [node, start_us, is_bolt.into()].into_iter().for_each(|number| out.put_uint(number));
@@ -62,7 +65,7 @@ impl Origin {
     }
 
     fn read(mut bytes: &[u8]) -> Result<Self, FormatError> {
-        let mut name = || bytes.take_text().map(|name| (!name.is_empty()).then(|| name.into()));
+        let mut name = || bytes.take_str().map(|name| (!name.is_empty()).then(|| name.into()));
         let (user, impersonator) = (name()?, name()?);
         let metadata = if let Value::Map(map) = decode_value(&mut bytes)? { Some(map) } else { None };
         let mut connection = OriginConnection::default();
@@ -75,12 +78,15 @@ impl Origin {
 }
 
 /// Returns a value with null in place of nodes, relationships and paths, which mean nothing outside of their statement.
-fn plain(value: &Value, depth: usize) -> Value {
+fn strip_entities(value: &Value, depth: usize) -> Value {
     match value {
         _ if depth > METADATA_DEPTH_MAX => Value::Null,
-        Value::List(items) => items.iter().map(|item| plain(item, depth + 1)).collect::<Vec<_>>().into(),
+        Value::List(items) => {
+            items.iter().map(|item| strip_entities(item, depth + 1)).collect::<Vec<_>>().into()
+        }
         Value::Map(map) => {
-            Map::from_pairs(map.iter().map(|(key, item)| (Arc::clone(key), plain(item, depth + 1)))).into()
+            Map::from_pairs(map.iter().map(|(key, item)| (Arc::clone(key), strip_entities(item, depth + 1))))
+                .into()
         }
         Value::Node(_) | Value::Relationship(_) | Value::VirtualRelationship(_) | Value::Path(_) => {
             Value::Null
@@ -90,7 +96,7 @@ fn plain(value: &Value, depth: usize) -> Value {
 }
 
 /// The names of the numbers in [`Record::counts`].
-pub const COUNTED: [&str; 7] = [
+pub const COUNTER_NAMES: [&str; 7] = [
     "nodesCreated",
     "nodesDeleted",
     "relationshipsCreated",
@@ -100,8 +106,8 @@ pub const COUNTED: [&str; 7] = [
     "schemaChanges",
 ];
 
-fn count(effects: &[Effect]) -> [u64; COUNTED.len()] {
-    let mut counts = [0; COUNTED.len()];
+fn count(effects: &[Effect]) -> [u64; COUNTER_NAMES.len()] {
+    let mut counts = [0; COUNTER_NAMES.len()];
     for effect in effects {
         let (kind, properties) = match effect {
             Effect::CreateToken { .. } => continue,
@@ -159,7 +165,7 @@ pub(crate) fn put_optional_length(length: Option<usize>, out: &mut Vec<u8>) {
 }
 
 pub(super) fn take_optional<'a>(bytes: &mut &'a [u8]) -> Result<Option<&'a [u8]>, FormatError> {
-    bytes.take_small::<usize>()?.checked_sub(1).map(|length| bytes.take_slice(length)).transpose()
+    bytes.take_uint_as::<usize>()?.checked_sub(1).map(|length| bytes.take_slice(length)).transpose()
 }
 
 /// A transaction in the history. Each of its three large parts is None if it was too large to retain.
@@ -168,8 +174,8 @@ pub struct Record<'a> {
     /// The state after it.
     pub position: Position,
     pub mode: CaptureMode,
-    /// How many of its effects are of each kind in [`COUNTED`].
-    pub counts: [u64; COUNTED.len()],
+    /// How many of its effects are of each kind in [`COUNTER_NAMES`].
+    pub counts: [u64; COUNTER_NAMES.len()],
     pub effects: Option<&'a [u8]>,
     /// See [`Draft::undo_log`].
     pub undo_log: Option<&'a [u8]>,
@@ -192,7 +198,7 @@ impl<'a> Record<'a> {
         let Some(&mode) = CaptureMode::ALL.get(usize::from(bytes.take_u8()?)) else {
             return malformed("a transaction has an unknown capture mode");
         };
-        let mut counts = [0; COUNTED.len()];
+        let mut counts = [0; COUNTER_NAMES.len()];
         for count in &mut counts {
             *count = bytes.take_uint()?;
         }

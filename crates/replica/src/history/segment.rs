@@ -23,7 +23,7 @@ pub struct Position {
 
 impl Position {
     /// Returns the position of a database that begins with this graph.
-    pub fn first(graph: &Graph) -> Self {
+    pub fn initial(graph: &Graph) -> Self {
         Self { number: graph.transaction_number(), commit_us: 0, fingerprint: graph.fingerprint() }
     }
 
@@ -60,7 +60,7 @@ impl HistorySegment {
 
     /// Returns the segment without the leading records that match `is_skipped`.
     #[must_use]
-    pub fn without(&self, is_skipped: impl Fn(&Record<'_>) -> bool) -> Self {
+    pub fn skip_while(&self, is_skipped: impl Fn(&Record<'_>) -> bool) -> Self {
         let (mut base, mut rest) = (self.base, &self.bytes[..]);
         let mut after = rest;
         while let Some(record) = take_record(&mut after, base.number + 1).ok().filter(&is_skipped) {
@@ -72,11 +72,11 @@ impl HistorySegment {
     /// Reads a block, and checks that its records span from its base to its last position.
     pub(super) fn read(input: &mut dyn Read) -> io::Result<Self> {
         let segment: Self = read_block(input, "a history segment", SEGMENT_BYTES_MAX)?;
-        let is_whole = segment.base.number < segment.last.number
+        let is_complete = segment.base.number < segment.last.number
             && segment.last.number < i64::MAX.cast_unsigned()
-            && Some(segment.without(|_| true))
+            && Some(segment.skip_while(|_| true))
                 .is_some_and(|end| end.base == segment.last && end.bytes.is_empty());
-        if is_whole {
+        if is_complete {
             Ok(segment)
         } else {
             Err(FormatError("a history segment is missing records".into()).into())

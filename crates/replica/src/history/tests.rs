@@ -9,7 +9,7 @@ use super::{History, run};
 use crate::entry::{Entry, EntryBuilder, EntryRecords, WriterEpoch};
 
 /// Returns a history of transactions that create one node each. Number n is committed at the time 10 n.
-fn filled(count: u64, bytes_max: usize) -> History {
+fn build_history(count: u64, bytes_max: usize) -> History {
     let (mut history, mut draft) = (History::default(), Draft::default());
     history.set_bytes_max(bytes_max);
     draft.keep_undo_log(usize::MAX, samyama_graph::encode_effect);
@@ -30,10 +30,11 @@ fn filled(count: u64, bytes_max: usize) -> History {
         draft.finish_transaction(number);
         let (header, payloads) = builder.finish();
         let body = Entry::parse(&payloads[0]).expect("valid encoding").body;
-        // The parts of an entry may be cut at any byte.
-        let cut = number as usize % body.len();
-        let records = EntryRecords::of(&header, &[body.slice(..cut), body.slice(cut..)], usize::MAX)
-            .expect("valid encoding");
+        // The parts of an entry may be split at any byte.
+        let split = number as usize % body.len();
+        let records =
+            EntryRecords::from_parts(&header, &[body.slice(..split), body.slice(split..)], usize::MAX)
+                .expect("valid encoding");
         history.append(records.bytes, records.last, records.last_uncaptured);
     }
     history
@@ -41,7 +42,7 @@ fn filled(count: u64, bytes_max: usize) -> History {
 
 #[test]
 fn transactions_are_found_by_number_and_time() {
-    let mut history = filled(1_000, usize::MAX);
+    let mut history = build_history(1_000, usize::MAX);
     assert!(history.sealed.len() > 2 && !history.tail.is_empty());
     assert_eq!(history.feed_base(), 5);
     for first in [1, 2, 300, 999, 1_000, 1_001] {
@@ -60,24 +61,24 @@ fn transactions_are_found_by_number_and_time() {
 
 #[test]
 fn history_respects_its_limit_and_round_trips() {
-    let (history, mut bytes) = (filled(2_000, 50_000), Vec::new());
+    let (history, mut bytes) = (build_history(2_000, 50_000), Vec::new());
     assert!((30_000..=50_000).contains(&history.bytes()) && history.base().number > 0);
     history.write(&mut bytes).expect("writing to a Vec cannot fail");
     let read = History::read(&mut &bytes[..], usize::MAX).expect("valid encoding");
     assert_eq!((read.base(), read.last(), read.bytes()), (history.base(), history.last(), history.bytes()));
-    assert_eq!(filled(10, 0).base().number, 10);
+    assert_eq!(build_history(10, 0).base().number, 10);
 }
 
 #[test]
 fn corrupt_runs_are_detected() {
-    let (history, mut whole) = (filled(8, usize::MAX), Vec::new());
-    run::write(&history.segments_after(4, usize::MAX).expect("nothing was evicted"), &mut whole)
+    let (history, mut encoded) = (build_history(8, usize::MAX), Vec::new());
+    run::write(&history.segments_after(4, usize::MAX).expect("nothing was evicted"), &mut encoded)
         .expect("writing to a Vec cannot fail");
-    assert_eq!(run::read(&whole).expect("valid encoding")[0].records().count(), 4);
-    assert!(run::read(&whole.repeat(2)).is_err(), "the second run does not follow the first");
-    for bit in 0..whole.len() * 8 {
-        let mut corrupt = whole.clone();
+    assert_eq!(run::read(&encoded).expect("valid encoding")[0].records().count(), 4);
+    assert!(run::read(&encoded.repeat(2)).is_err(), "the second run does not follow the first");
+    for bit in 0..encoded.len() * 8 {
+        let mut corrupt = encoded.clone();
         corrupt[bit / 8] ^= 1 << (bit % 8);
-        assert!(run::read(&corrupt).is_err() && run::read(&whole[..bit / 8]).is_err(), "bit {bit}");
+        assert!(run::read(&corrupt).is_err() && run::read(&encoded[..bit / 8]).is_err(), "bit {bit}");
     }
 }

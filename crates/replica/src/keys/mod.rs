@@ -10,7 +10,7 @@
 //! receive its result. The writer ([`crate::writer`]) detects duplicates before proposing them, because it
 //! always knows every transaction that can precede its own in the log:
 //!
-//! 1. The writer opens once the leader's whole log is applied (`RaftNode::writer_ready`), including the
+//! 1. The writer opens once the leader's whole log is applied (`Member::writer_ready`), including the
 //!    leader's own first entry. An entry from an earlier leader that is not applied by then never takes
 //!    effect. Leader ids are monotonic along the committed log, so it could only commit after an entry from
 //!    this leader. Its log id would then name this leader or a later one while its payload names the earlier
@@ -33,7 +33,7 @@
 //! the writer rejects new ones while the table is full of unexpired keys. This never affects writes that have
 //! only a forwarding key.
 //!
-//! Idempotency keys are scoped to their user ([`owned_key`]), so users cannot claim or probe each other's
+//! Idempotency keys are scoped to their user ([`user_scoped_key`]), so users cannot claim or probe each other's
 //! keys.
 //!
 //! [`CLIENT_KEY_AGE_MS_MIN`]: crate::limits::CLIENT_KEY_AGE_MS_MIN
@@ -85,7 +85,7 @@ impl ForwardKey {
 
 /// Returns the user-scoped form of an idempotency key, as stored in the log. The user id is hashed because
 /// its length is unbounded. Without authentication, the key is used as is.
-pub fn owned_key(user: Option<&str>, key: &Arc<str>) -> Arc<str> {
+pub fn user_scoped_key(user: Option<&str>, key: &Arc<str>) -> Arc<str> {
     let Some(user) = user else { return Arc::clone(key) };
     let hash = ring::digest::digest(&ring::digest::SHA256, user.as_bytes());
     let owner = hash.as_ref().iter().take(16).fold(0_u128, |sum, byte| sum << 8 | u128::from(*byte));
@@ -107,27 +107,27 @@ impl TransactionKeys {
 
 /// The key metadata that a log entry stores for a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub struct Keyed {
+pub struct KeyRecord {
     pub keys: TransactionKeys,
     /// Whether the entry carries the key alone, without effects, so that no transaction with this forwarding key
     /// can take effect later.
     pub is_abandoned: bool,
     /// The time on the leader's clock, in milliseconds since the epoch. 0 without an idempotency key.
-    pub stamp_ms: u64,
+    pub timestamp_ms: u64,
     /// The leader's table size limit, logged so that all members evict the same keys.
     pub table_bytes_max: u32,
     /// The encoded results (`crate::stored_results`).
     pub stored_results: Arc<[u8]>,
 }
 
-impl Keyed {
+impl KeyRecord {
     /// Decodes all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
-        let keyed: Self = borsh::from_slice(bytes).or_else(|error| malformed(error.to_string()))?;
-        if keyed.keys.is_empty() || keyed.stored_results.len() > STORED_RESULTS_BYTES_MAX {
+        let key_record: Self = borsh::from_slice(bytes).or_else(|error| malformed(error.to_string()))?;
+        if key_record.keys.is_empty() || key_record.stored_results.len() > STORED_RESULTS_BYTES_MAX {
             return malformed("missing key, or invalid length of the stored results");
         }
-        Ok(keyed)
+        Ok(key_record)
     }
 }
 
@@ -144,21 +144,21 @@ mod tests {
             TransactionKeys { forward: None, client: Some(Arc::from("an order")) },
             TransactionKeys { forward: Some(forward), client: Some(Arc::from("ä")) },
         ] {
-            let stamp_ms = if keys.client.is_some() { 7 } else { 0 };
-            let keyed = Keyed {
+            let timestamp_ms = if keys.client.is_some() { 7 } else { 0 };
+            let key_record = KeyRecord {
                 keys,
                 is_abandoned: false,
-                stamp_ms,
+                timestamp_ms,
                 table_bytes_max: 9,
                 stored_results: Arc::from([1, 2, 3]),
             };
-            let mut bytes = to_borsh(&keyed);
-            assert_eq!(Keyed::decode(&bytes), Ok(keyed));
+            let mut bytes = to_borsh(&key_record);
+            assert_eq!(KeyRecord::decode(&bytes), Ok(key_record));
             for length in 0..bytes.len() {
-                assert!(Keyed::decode(&bytes[..length]).is_err(), "truncated to {length} bytes");
+                assert!(KeyRecord::decode(&bytes[..length]).is_err(), "truncated to {length} bytes");
             }
             bytes.push(0);
-            assert!(Keyed::decode(&bytes).is_err(), "trailing byte");
+            assert!(KeyRecord::decode(&bytes).is_err(), "trailing byte");
         }
     }
 }

@@ -11,7 +11,7 @@ use imbl::OrdMap;
 use samyama_bytes::{read_block, write_block};
 use samyama_raft::LogIndex;
 
-use super::{ForwardKey, Keyed, TransactionKeys};
+use super::{ForwardKey, KeyRecord, TransactionKeys};
 use crate::limits::{
     CLIENT_KEY_AGE_MS_MIN, CLIENT_KEYS_MAX, FORWARD_KEYS_BYTES_MAX, FORWARD_KEYS_MAX, FORWARDING_NODES_MAX,
 };
@@ -24,7 +24,7 @@ const KEY_BYTES: usize = 128;
 pub struct AppliedTransaction {
     pub index: LogIndex,
     pub number: u64,
-    /// See `Keyed::is_abandoned`.
+    /// See `KeyRecord::is_abandoned`.
     pub is_abandoned: bool,
     /// The encoded results (`crate::stored_results`).
     pub stored_results: Arc<[u8]>,
@@ -42,32 +42,32 @@ pub enum ForwardKeyStatus {
 
 /// The keys of one forwarding node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-struct Forwarding {
+struct NodeKeys {
     /// The latest incarnation in the log. Keys from earlier ones are stale.
     incarnation: u64,
     /// Keys below this number are not kept.
     resolved_below: u64,
     /// The number of the node's last transaction. The table drops the node with the lowest one first.
     number: u64,
-    /// The memory that `kept` takes, roughly.
+    /// The approximate memory used by `transactions`.
     #[borsh(skip)]
     bytes: usize,
     /// The applied transactions, by the sequence number of their key.
-    kept: BTreeMap<u64, AppliedTransaction>,
+    transactions: BTreeMap<u64, AppliedTransaction>,
 }
 
 /// The transaction that was applied with an idempotency key, and the time on the leader's clock.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 struct ClientApplied {
     applied: AppliedTransaction,
-    stamp_ms: u64,
+    timestamp_ms: u64,
 }
 
 /// The table. It is cheap to clone: the idempotency keys are in a persistent map, and few forwarding keys are kept
 /// at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyTable {
-    forwarding: BTreeMap<u64, Forwarding>,
+    forwarding: BTreeMap<u64, NodeKeys>,
     clients: OrdMap<Arc<str>, ClientApplied>,
     /// The idempotency keys by transaction number, oldest first.
     by_age: OrdMap<u64, Arc<str>>,
@@ -76,19 +76,19 @@ pub struct KeyTable {
 
 impl KeyTable {
     /// Adds the keys of a transaction that was applied.
-    pub fn record(&mut self, keyed: Keyed, index: LogIndex, number: u64) {
-        let Keyed {
+    pub fn record(&mut self, key_record: KeyRecord, index: LogIndex, number: u64) {
+        let KeyRecord {
             keys: TransactionKeys { forward, client },
             is_abandoned,
-            stamp_ms,
+            timestamp_ms,
             table_bytes_max,
             stored_results,
-        } = keyed;
+        } = key_record;
         let applied = AppliedTransaction { index, number, is_abandoned, stored_results };
         if let Some(client) = client {
             self.record_client_key(
                 client,
-                ClientApplied { applied: applied.clone(), stamp_ms },
+                ClientApplied { applied: applied.clone(), timestamp_ms },
                 table_bytes_max as usize,
             );
         }
@@ -107,16 +107,16 @@ impl KeyTable {
             return;
         }
         if key.incarnation > forwarding.incarnation {
-            *forwarding = Forwarding { incarnation: key.incarnation, ..Forwarding::default() };
+            *forwarding = NodeKeys { incarnation: key.incarnation, ..NodeKeys::default() };
         }
         forwarding.number = applied.number;
         forwarding.evict_below(key.resolved_below);
-        if key.sequence >= forwarding.resolved_below && !forwarding.kept.contains_key(&key.sequence) {
+        if key.sequence >= forwarding.resolved_below && !forwarding.transactions.contains_key(&key.sequence) {
             forwarding.bytes += KEY_BYTES + applied.stored_results.len();
-            forwarding.kept.insert(key.sequence, applied);
+            forwarding.transactions.insert(key.sequence, applied);
         }
-        while (forwarding.kept.len() > FORWARD_KEYS_MAX || forwarding.bytes > bytes_max)
-            && let Some((&oldest, _)) = forwarding.kept.first_key_value()
+        while (forwarding.transactions.len() > FORWARD_KEYS_MAX || forwarding.bytes > bytes_max)
+            && let Some((&oldest, _)) = forwarding.transactions.first_key_value()
         {
             forwarding.evict_below(oldest + 1);
         }
@@ -138,7 +138,7 @@ impl KeyTable {
         if self.clients.contains_key(&key) {
             return;
         }
-        let now_ms = client.stamp_ms;
+        let now_ms = client.timestamp_ms;
         self.insert_client(key, client);
         // The writer admits several statements before knowing their result sizes, so the table may slightly
         // exceed its limits. It never evicts a key early.
@@ -162,7 +162,7 @@ impl KeyTable {
                 ForwardKeyStatus::Stale
             };
         }
-        match forwarding.kept.get(&key.sequence) {
+        match forwarding.transactions.get(&key.sequence) {
             Some(applied) => ForwardKeyStatus::Applied(applied.clone()),
             None if key.sequence < forwarding.resolved_below => ForwardKeyStatus::Stale,
             None => ForwardKeyStatus::New,
@@ -174,18 +174,18 @@ impl KeyTable {
         self.clients.get(key).map(|client| &client.applied)
     }
 
-    /// Returns whether the table is at a limit and cannot evict its oldest idempotency key yet. `more` and
-    /// `more_bytes` account for keys and results that are still on the writer's head.
-    pub fn is_full(&self, more: usize, more_bytes: usize, bytes_max: usize, now_ms: u64) -> bool {
-        let count = self.clients.len() + more;
-        let bytes = self.client_bytes + more_bytes + more * KEY_BYTES;
+    /// Returns whether the table is at a limit and cannot evict its oldest idempotency key yet. `pending` and
+    /// `pending_bytes` account for keys and results that are still on the writer's head.
+    pub fn is_full(&self, pending: usize, pending_bytes: usize, bytes_max: usize, now_ms: u64) -> bool {
+        let count = self.clients.len() + pending;
+        let bytes = self.client_bytes + pending_bytes + pending * KEY_BYTES;
         (count >= CLIENT_KEYS_MAX || bytes >= bytes_max) && self.is_oldest_unexpired(now_ms)
     }
 
     /// Returns true if the oldest idempotency key is younger than `CLIENT_KEY_AGE_MS_MIN`.
     fn is_oldest_unexpired(&self, now_ms: u64) -> bool {
         let oldest = self.by_age.get_min().and_then(|(_, key)| self.clients.get(key));
-        oldest.is_some_and(|client| now_ms.saturating_sub(client.stamp_ms) < CLIENT_KEY_AGE_MS_MIN)
+        oldest.is_some_and(|client| now_ms.saturating_sub(client.timestamp_ms) < CLIENT_KEY_AGE_MS_MIN)
     }
 
     /// Returns a forwarding node's latest logged incarnation, or 0 if there is none.
@@ -195,25 +195,23 @@ impl KeyTable {
 
     /// Returns the number of forwarding keys and the number of idempotency keys that are kept.
     pub fn counts(&self) -> (usize, usize) {
-        (self.forwarding.values().map(|forwarding| forwarding.kept.len()).sum(), self.clients.len())
+        (self.forwarding.values().map(|forwarding| forwarding.transactions.len()).sum(), self.clients.len())
     }
 }
 
-impl Forwarding {
+impl NodeKeys {
     /// Drops the keys below `sequence`.
     fn evict_below(&mut self, sequence: u64) {
         if sequence <= self.resolved_below {
             return;
         }
         self.resolved_below = sequence;
-        let kept = self.kept.split_off(&sequence);
-        for applied in std::mem::replace(&mut self.kept, kept).values() {
+        let transactions = self.transactions.split_off(&sequence);
+        for applied in std::mem::replace(&mut self.transactions, transactions).values() {
             self.bytes -= KEY_BYTES + applied.stored_results.len();
         }
     }
 }
-
-// ---------------------------------------------------------------------------------------------- in snapshots
 
 impl KeyTable {
     /// Writes the table in snapshot format (`docs/format/snapshot_state.md`).
@@ -226,8 +224,11 @@ impl KeyTable {
         let (forwarding, clients): (_, Vec<_>) = read_block(input, "the key table", usize::MAX)?;
         let mut table = Self { forwarding, ..Self::default() };
         for forwarding in table.forwarding.values_mut() {
-            forwarding.bytes =
-                forwarding.kept.values().map(|applied| KEY_BYTES + applied.stored_results.len()).sum();
+            forwarding.bytes = forwarding
+                .transactions
+                .values()
+                .map(|applied| KEY_BYTES + applied.stored_results.len())
+                .sum();
         }
         clients.into_iter().for_each(|(key, client)| table.insert_client(key, client));
         Ok(table)
@@ -243,12 +244,12 @@ mod tests {
         ForwardKey { node: 2, incarnation, sequence, resolved_below }
     }
 
-    fn keyed(forward: Option<ForwardKey>, client: Option<&str>, stamp_ms: u64) -> Keyed {
+    fn key_record(forward: Option<ForwardKey>, client: Option<&str>, timestamp_ms: u64) -> KeyRecord {
         let keys = TransactionKeys { forward, client: client.map(Arc::from) };
-        Keyed {
+        KeyRecord {
             keys,
             is_abandoned: false,
-            stamp_ms,
+            timestamp_ms,
             table_bytes_max: CLIENT_KEYS_BYTES_MAX as u32,
             stored_results: Arc::from([9]),
         }
@@ -262,18 +263,18 @@ mod tests {
     fn resolved_keys_are_evicted_and_cannot_be_reused() {
         let mut table = KeyTable::default();
         for sequence in 1..=5 {
-            table.record(keyed(Some(forward(1, sequence, 0)), None, 0), sequence, sequence);
+            table.record(key_record(Some(forward(1, sequence, 0)), None, 0), sequence, sequence);
         }
         assert!(is_applied(&table.forward(&forward(1, 3, 0))));
         assert_eq!(table.forward(&forward(1, 6, 0)), ForwardKeyStatus::New);
-        table.record(keyed(Some(forward(1, 7, 5)), None, 0), 7, 7);
+        table.record(key_record(Some(forward(1, 7, 5)), None, 0), 7, 7);
         assert_eq!(table.forward(&forward(1, 3, 0)), ForwardKeyStatus::Stale, "it was resolved");
         assert!(
             is_applied(&table.forward(&forward(1, 5, 0))) && is_applied(&table.forward(&forward(1, 7, 0)))
         );
         assert_eq!(table.forward(&forward(1, 6, 0)), ForwardKeyStatus::New, "still unresolved");
         assert_eq!(table.counts(), (2, 0));
-        table.record(keyed(Some(forward(2, 0, 0)), None, 0), 8, 8);
+        table.record(key_record(Some(forward(2, 0, 0)), None, 0), 8, 8);
         assert_eq!(table.forward(&forward(1, 6, 0)), ForwardKeyStatus::Stale, "earlier incarnation");
         assert_eq!(table.forward(&forward(2, 1, 0)), ForwardKeyStatus::New);
         assert_eq!(table.incarnation(2), 2);
@@ -282,8 +283,8 @@ mod tests {
     #[test]
     fn the_first_transaction_with_a_key_wins() {
         let mut table = KeyTable::default();
-        table.record(keyed(Some(forward(1, 1, 0)), Some("k"), 5), 10, 20);
-        table.record(keyed(Some(forward(1, 1, 0)), Some("k"), 6), 11, 21);
+        table.record(key_record(Some(forward(1, 1, 0)), Some("k"), 5), 10, 20);
+        table.record(key_record(Some(forward(1, 1, 0)), Some("k"), 6), 11, 21);
         assert_eq!(table.client("k").map(|applied| (applied.index, applied.number)), Some((10, 20)));
         let ForwardKeyStatus::Applied(applied) = table.forward(&forward(1, 1, 0)) else {
             panic!("it was applied")
@@ -295,7 +296,7 @@ mod tests {
     fn client_keys_are_evicted_oldest_first_and_never_early() {
         let mut table = KeyTable::default();
         for number in 1..=CLIENT_KEYS_MAX as u64 {
-            table.record(keyed(None, Some(&format!("k{number}")), 1_000), number, number);
+            table.record(key_record(None, Some(&format!("k{number}")), 1_000), number, number);
         }
         assert!(
             table.is_full(0, 0, CLIENT_KEYS_BYTES_MAX, 1_000 + CLIENT_KEY_AGE_MS_MIN - 1),
@@ -303,7 +304,7 @@ mod tests {
         );
         assert!(!table.is_full(0, 0, CLIENT_KEYS_BYTES_MAX, 1_000 + CLIENT_KEY_AGE_MS_MIN));
         let next = CLIENT_KEYS_MAX as u64 + 1;
-        table.record(keyed(None, Some("new"), 1_000 + CLIENT_KEY_AGE_MS_MIN), next, next);
+        table.record(key_record(None, Some("new"), 1_000 + CLIENT_KEY_AGE_MS_MIN), next, next);
         assert_eq!(table.counts(), (0, CLIENT_KEYS_MAX));
         assert!(
             table.client("k1").is_none() && table.client("k2").is_some() && table.client("new").is_some()
@@ -312,9 +313,9 @@ mod tests {
 
     #[test]
     fn large_results_fill_the_table_without_early_eviction() {
-        let large = |key: u64, stamp_ms| Keyed {
+        let large = |key: u64, timestamp_ms| KeyRecord {
             stored_results: vec![0; 60_000].into(),
-            ..keyed(None, Some(&key.to_string()), stamp_ms)
+            ..key_record(None, Some(&key.to_string()), timestamp_ms)
         };
         let mut table = KeyTable::default();
         for number in 0..1_200 {
@@ -326,10 +327,10 @@ mod tests {
     }
 
     #[test]
-    fn a_node_with_too_many_open_keys_loses_the_oldest() {
+    fn too_many_unresolved_keys_evict_the_oldest() {
         let mut table = KeyTable::default();
         for sequence in 0..=FORWARD_KEYS_MAX as u64 {
-            table.record(keyed(Some(forward(1, sequence, 0)), None, 0), sequence, sequence);
+            table.record(key_record(Some(forward(1, sequence, 0)), None, 0), sequence, sequence);
         }
         assert_eq!(table.forward(&forward(1, 0, 0)), ForwardKeyStatus::Stale);
         assert!(is_applied(&table.forward(&forward(1, 1, 0))));
@@ -338,8 +339,8 @@ mod tests {
     #[test]
     fn table_round_trips_and_detects_bit_flips() {
         let mut table = KeyTable::default();
-        table.record(keyed(Some(forward(1, 4, 2)), Some("mine"), 5), 10, 20);
-        table.record(keyed(Some(forward(1, 6, 2)), None, 0), 11, 21);
+        table.record(key_record(Some(forward(1, 4, 2)), Some("mine"), 5), 10, 20);
+        table.record(key_record(Some(forward(1, 6, 2)), None, 0), 11, 21);
         let mut bytes = Vec::new();
         table.write(&mut bytes).expect("writing to a Vec cannot fail");
         assert_eq!(KeyTable::read(&mut bytes.as_slice()).ok(), Some(table));

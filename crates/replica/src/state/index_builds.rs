@@ -22,7 +22,7 @@ impl ReplicaState {
         let old = self.published();
         let next = next(&old);
         let view = next.view.with_ready_indexes();
-        vector_builds::follow(&*self.host, &view, self.vector_files.get().filter(|_| !next.is_closed));
+        vector_builds::start(&*self.host, &view, self.vector_files.get().filter(|_| !next.is_closed));
         view.populations().for_each(|(_, build)| build.set_scheduled(true));
         self.published.store(Arc::new(Published { view: view.clone(), ..next }));
         let ended = old.view.populations().filter(|(id, _)| !view.is_populating(*id));
@@ -52,7 +52,7 @@ impl ReplicaState {
                 let (build, view, replica, token) =
                     (Arc::clone(build), view.clone(), Arc::downgrade(self), Arc::new(()));
                 running.push((id, Arc::downgrade(&token)));
-                self.host.in_background(Box::new(move || {
+                self.host.spawn_background(Box::new(move || {
                     run_round(&build, view, &replica);
                     drop(token);
                     replica.upgrade().inspect(|replica| replica.replace_published(Published::clone));

@@ -1,7 +1,7 @@
 //! The state that the state machine shares with the writer and the sessions.
 //!
 //! The state machine publishes the newest applied view, proposal outcomes, and the keys of applied
-//! transactions. In the other direction, the leader's writer hands over the views that it has already built
+//! transactions. In the other direction, the leader's writer supplies the views that it has already built
 //! ([`PreparedView`]).
 
 mod index_builds;
@@ -26,7 +26,7 @@ use self::vector_files::VectorFiles;
 use crate::entry::{EntryHeader, WriterEpoch};
 use crate::history::History;
 use crate::history::changes::CaptureMode;
-use crate::host::{Host, Tokio, within};
+use crate::host::{Host, Tokio, with_timeout};
 use crate::keys::{ForwardKey, ForwardKeyStatus, KeyTable};
 use crate::limits::{EPOCHS_MAX, FINGERPRINTS_MAX, PREPARED_MAX};
 
@@ -56,7 +56,7 @@ pub struct ReadPosition {
 impl Published {
     /// Returns the index to wait for before reading at `requested`. While a snapshot is loading there is no
     /// readable graph, so the result is past the current index.
-    pub fn needed_for(&self, requested: LogIndex) -> LogIndex {
+    pub fn readable_index(&self, requested: LogIndex) -> LogIndex {
         if self.view.is_outline() { requested.max(self.index + 1) } else { requested }
     }
 
@@ -90,10 +90,10 @@ pub enum TransactionOutcome {
     /// It was applied, at this log index or before it.
     Applied(LogIndex),
     /// It was not applied, and never will be.
-    Never,
+    NotApplied,
     /// Not known. Either no entry of a later leader is applied here yet, or the epoch is so old that its
     /// record was dropped.
-    Open,
+    Unknown,
 }
 
 impl Outcomes {
@@ -134,12 +134,12 @@ impl Outcomes {
                 // evicted.
                 match self.ranges.front() {
                     Some(oldest) if self.ranges.len() == EPOCHS_MAX && epoch.leader < oldest.epoch.leader => {
-                        TransactionOutcome::Open
+                        TransactionOutcome::Unknown
                     }
-                    _ => TransactionOutcome::Never,
+                    _ => TransactionOutcome::NotApplied,
                 }
             }
-            _ => TransactionOutcome::Open,
+            _ => TransactionOutcome::Unknown,
         }
     }
 }
@@ -182,11 +182,11 @@ pub struct ReplicaState {
 
 impl ReplicaState {
     pub fn new() -> Arc<Self> {
-        Self::on(Arc::new(Tokio))
+        Self::with_host(Arc::new(Tokio))
     }
 
     /// Creates the shared state. Waiters use the clock and tasks of `host`.
-    pub fn on(host: Arc<dyn Host>) -> Arc<Self> {
+    pub fn with_host(host: Arc<dyn Host>) -> Arc<Self> {
         Arc::new(Self {
             host,
             vector_files: OnceLock::new(),
@@ -229,7 +229,7 @@ impl ReplicaState {
     }
 
     /// Sets the source of the capture mode, which defaults to off.
-    pub fn follow_capture_mode(&self, mode: impl Fn() -> CaptureMode + Send + Sync + 'static) {
+    pub fn set_capture_mode_source(&self, mode: impl Fn() -> CaptureMode + Send + Sync + 'static) {
         self.capture_mode.get_or_init(|| Box::new(mode));
     }
 
@@ -253,8 +253,8 @@ impl ReplicaState {
     }
 
     /// Reads the published view without cloning its `Arc`, which avoids contention on the reference count.
-    pub fn with_published<T>(&self, look: impl FnOnce(&Published) -> T) -> T {
-        look(&self.published.load())
+    pub fn with_published<T>(&self, read: impl FnOnce(&Published) -> T) -> T {
+        read(&self.published.load())
     }
 
     /// Returns whether the last applied entry belongs to this leadership. After a read index, this proves
@@ -306,43 +306,44 @@ impl ReplicaState {
             return true;
         }
         let mut changed = self.changed.subscribe();
-        let ended = within(&*self.host, timeout, changed.wait_for(|now| *now >= index || self.is_closed()));
-        matches!(ended.await, Some(Ok(now)) if now >= index)
+        let result =
+            with_timeout(&*self.host, timeout, changed.wait_for(|now| *now >= index || self.is_closed()));
+        matches!(result.await, Some(Ok(now)) if now >= index)
     }
 
     /// Waits until a view with transaction `number` is published, the database is closed, or `timeout`
     /// expires.
     pub async fn wait_for_transaction(&self, number: u64, timeout: Duration) {
-        let is_over =
+        let is_reached =
             |published: &Published| published.view.transaction_number() >= number || published.is_closed;
         let mut changed = self.changed.subscribe();
-        within(&*self.host, timeout, changed.wait_for(|_| self.with_published(is_over))).await;
+        with_timeout(&*self.host, timeout, changed.wait_for(|_| self.with_published(is_reached))).await;
     }
 
-    /// Waits for a transaction's outcome. Returns `Open` if it is still unknown after `timeout`.
+    /// Waits for a transaction's outcome. Returns `Unknown` if it is still unknown after `timeout`.
     pub async fn resolve(&self, epoch: WriterEpoch, number: u64, timeout: Duration) -> TransactionOutcome {
         let mut changed = self.changed.subscribe();
         let search = async {
             loop {
                 changed.mark_seen();
                 match self.outcomes.lock().outcome(epoch, number) {
-                    TransactionOutcome::Open => {}
+                    TransactionOutcome::Unknown => {}
                     outcome => return outcome,
                 }
                 if self.is_closed() || changed.changed().await.is_err() {
-                    return TransactionOutcome::Open;
+                    return TransactionOutcome::Unknown;
                 }
             }
         };
-        within(&*self.host, timeout, search).await.unwrap_or(TransactionOutcome::Open)
+        with_timeout(&*self.host, timeout, search).await.unwrap_or(TransactionOutcome::Unknown)
     }
 
     /// Records the graph fingerprint after each of these entries.
     pub fn record_fingerprints(&self, newest: &[(LogIndex, u128)]) {
-        let mut kept = self.fingerprints.lock();
-        kept.extend(newest);
-        let excess = kept.len().saturating_sub(FINGERPRINTS_MAX);
-        kept.drain(..excess);
+        let mut fingerprints = self.fingerprints.lock();
+        fingerprints.extend(newest);
+        let excess = fingerprints.len().saturating_sub(FINGERPRINTS_MAX);
+        fingerprints.drain(..excess);
     }
 
     /// Returns the fingerprints after the newest entries, oldest first. If the lists of two nodes overlap,
@@ -353,8 +354,8 @@ impl ReplicaState {
 
     /// Returns the fingerprint after an entry, if it is one of the newest.
     pub fn fingerprint_at(&self, index: LogIndex) -> Option<u128> {
-        let kept = self.fingerprints.lock();
-        kept.binary_search_by_key(&index, |(index, _)| *index).ok().map(|at| kept[at].1)
+        let fingerprints = self.fingerprints.lock();
+        fingerprints.binary_search_by_key(&index, |(index, _)| *index).ok().map(|at| fingerprints[at].1)
     }
 
     /// Returns the local status of a forwarding key. `New` only means that it has not been applied here yet.
@@ -413,16 +414,16 @@ mod tests {
     #[test]
     fn an_outcome_is_known_only_after_a_later_leader() {
         let mut outcomes = Outcomes::default();
-        let mine = epoch(1, 1);
-        outcomes.record_leader(mine.leader, 2);
-        outcomes.record_applied(&header(mine, 1, 3), 2);
-        assert_eq!(outcomes.outcome(mine, 3), TransactionOutcome::Applied(2));
-        assert_eq!(outcomes.outcome(mine, 4), TransactionOutcome::Open);
+        let current = epoch(1, 1);
+        outcomes.record_leader(current.leader, 2);
+        outcomes.record_applied(&header(current, 1, 3), 2);
+        assert_eq!(outcomes.outcome(current, 3), TransactionOutcome::Applied(2));
+        assert_eq!(outcomes.outcome(current, 4), TransactionOutcome::Unknown);
         outcomes.record_leader(Leadership { term: 1, node: 2 }, 3);
-        assert_eq!(outcomes.outcome(mine, 4), TransactionOutcome::Never);
+        assert_eq!(outcomes.outcome(current, 4), TransactionOutcome::NotApplied);
         assert_eq!(
             outcomes.outcome(epoch(1, 5), 4),
-            TransactionOutcome::Never,
+            TransactionOutcome::NotApplied,
             "epochs of the same leader are distinct"
         );
     }
@@ -433,7 +434,7 @@ mod tests {
         let mut waiting = Box::pin(join(replica.resolve(epoch(1, 1), 1, hour), replica.wait_for(1, hour)));
         assert_eq!((&mut waiting).now_or_never(), None);
         replica.close();
-        assert_eq!(waiting.now_or_never(), Some((TransactionOutcome::Open, false)));
+        assert_eq!(waiting.now_or_never(), Some((TransactionOutcome::Unknown, false)));
     }
 
     #[test]
@@ -444,7 +445,7 @@ mod tests {
             outcomes.record_leader(epoch.leader, term);
             outcomes.record_applied(&header(epoch, term, 1), term);
         }
-        assert_eq!(outcomes.outcome(epoch(1, 1), 1), TransactionOutcome::Open);
+        assert_eq!(outcomes.outcome(epoch(1, 1), 1), TransactionOutcome::Unknown);
         assert_eq!(outcomes.outcome(epoch(2, 2), 2), TransactionOutcome::Applied(2));
     }
 }

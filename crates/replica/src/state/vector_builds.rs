@@ -11,15 +11,15 @@ use super::vector_files::VectorFiles;
 use crate::host::Host;
 
 /// How long a caught-up builder waits in order to batch further writes.
-const PAUSE: Duration = Duration::from_millis(50);
+const BATCH_DELAY: Duration = Duration::from_millis(50);
 
 /// Starts updating the HNSW graphs to a committed view, without waiting.
-pub(super) fn follow(host: &dyn Host, view: &View, files: Option<&Arc<VectorFiles>>) {
+pub(super) fn start(host: &dyn Host, view: &View, files: Option<&Arc<VectorFiles>>) {
     files.inspect(|files| files.remove_dropped(view));
     for builder in view.request_vector_builds() {
         let files = files.cloned();
         // A builder changes only its own copy, so after a panic searches continue with the last complete one.
-        host.in_background(Box::new(move || _ = panics::contained(|| run(builder, files.as_deref()))));
+        host.spawn_background(Box::new(move || _ = panics::contained(|| run(builder, files.as_deref()))));
     }
 }
 
@@ -30,7 +30,7 @@ fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>) {
         files.inspect(|files| files.save(&mut builder));
         match progress {
             BuildProgress::Behind => {}
-            BuildProgress::CaughtUp => std::thread::sleep(PAUSE),
+            BuildProgress::CaughtUp => std::thread::sleep(BATCH_DELAY),
             BuildProgress::Finished => return,
         }
     }

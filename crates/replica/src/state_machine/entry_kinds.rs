@@ -6,7 +6,7 @@ use bytes::Bytes;
 use samyama_graph::{Effect, View};
 use samyama_raft::CommittedEntry;
 
-use crate::entry::{BodyReader, Entry, EntryPiece, checksum_of};
+use crate::entry::{BodyReader, Entry, EntryItem, payload_checksum};
 use crate::state::ReplicaState;
 
 /// The maximum size of a batch that counts as quick to apply: about a thousand effects.
@@ -14,11 +14,11 @@ const QUICK_BYTES_MAX: usize = 32 << 10;
 /// A deletion reads all properties of its entity.
 const QUICK_DELETIONS_MAX: usize = 128;
 
-/// Returns whether any effect of a single-part entry matches `is_wanted`.
-fn has_effect(entry: &Entry, mut is_wanted: impl FnMut(&Effect) -> bool) -> bool {
+/// Returns whether any effect of a single-part entry matches `predicate`.
+fn has_effect(entry: &Entry, mut predicate: impl FnMut(&Effect) -> bool) -> bool {
     let mut is_found = false;
-    let read = BodyReader::new(&entry.header, false).feed(&entry.body, &mut |piece| {
-        is_found |= matches!(&piece, EntryPiece::Effect(_, effect) if is_wanted(effect));
+    let read = BodyReader::new(&entry.header, false).feed(&entry.body, &mut |item| {
+        is_found |= matches!(&item, EntryItem::Effect(_, effect) if predicate(effect));
     });
     read.is_ok() && is_found
 }
@@ -61,7 +61,7 @@ pub(crate) fn is_quick(
         let Some(entry) = Entry::parse(payload).ok().filter(|entry| entry.header.parts == 1) else {
             return false;
         };
-        match replica.prepared_epoch(&entry.header, checksum_of(payload)).filter(|_| uses_prepared) {
+        match replica.prepared_epoch(&entry.header, payload_checksum(payload)).filter(|_| uses_prepared) {
             Some(epoch) => epoch == view.schema_epoch(),
             None => *has_cheap_effects && !has_effect(&entry, &mut is_slow),
         }

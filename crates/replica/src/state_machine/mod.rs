@@ -32,10 +32,10 @@ use samyama_raft::{
 
 use self::snapshot::{Content, PartialEntry, SnapshotState};
 use crate::catalog::SharedCatalog;
-use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, EntryPiece, EntryRecords, checksum_of};
+use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, EntryItem, EntryRecords, payload_checksum};
 use crate::history::History;
 use crate::history::segment::Position;
-use crate::keys::Keyed;
+use crate::keys::KeyRecord;
 use crate::state::ReplicaState;
 
 /// Applies the log of one database on one node.
@@ -43,9 +43,9 @@ pub struct Machine {
     replica: Arc<ReplicaState>,
     state: SnapshotState,
     /// The parts in `state.parts` that have been applied already; None if none has.
-    gathering: Option<Gathering>,
+    partial: Option<PartialApply>,
     /// The keys in the batch that is being applied, each with its log index and transaction number.
-    keyed: Vec<(Keyed, LogIndex, u64)>,
+    key_record: Vec<(KeyRecord, LogIndex, u64)>,
     /// The transactions in that batch, for the history.
     records: Vec<EntryRecords>,
     /// Whether the leader applies its own entries as well and compares the result.
@@ -61,10 +61,10 @@ pub struct Machine {
 }
 
 /// The result of applying a prefix of [`SnapshotState::parts`].
-struct Gathering {
+struct PartialApply {
     reader: BodyReader,
     draft: Box<Draft>,
-    keyed: Vec<(Keyed, u64)>,
+    key_record: Vec<(KeyRecord, u64)>,
     /// The number of parts that have been read.
     read: usize,
 }
@@ -78,8 +78,8 @@ impl Machine {
         Self {
             replica,
             state,
-            gathering: None,
-            keyed: Vec::new(),
+            partial: None,
+            key_record: Vec::new(),
             records: Vec::new(),
             verify,
             is_publishing: false,
@@ -99,7 +99,7 @@ impl Machine {
     #[must_use]
     pub fn with_seed(mut self, seed: Option<View>) -> Self {
         if let Some(view) = seed {
-            self.replica.history.lock().replace(History::after(Position::first(&view)));
+            self.replica.history.lock().replace(History::starting_at(Position::initial(&view)));
             (self.state.view, self.is_seeded) = (view.with_deferred_builds(), true);
             self.publish();
         }
@@ -116,23 +116,23 @@ impl Machine {
     pub fn revert_to_published(&mut self, id: PanicId) {
         if self.is_publishing {
             // Other threads may already have seen a part of the change.
-            panics::end_node(Fatal::Broken(format!("{id}: the graph may be partially updated")));
+            panics::stop_node(Fatal::Internal(format!("{id}: the graph may be partially updated")));
         }
         let published = self.replica.published();
         let (applied, outcomes) = (Some(published.index), self.replica.outcomes());
         self.state = SnapshotState { view: published.view.clone(), applied, outcomes, parts: None };
-        self.gathering = None;
-        self.keyed.clear();
+        self.partial = None;
+        self.key_record.clear();
         self.records.clear();
     }
 
     /// Makes the state, the new keys and the new records visible to the rest of the node.
     fn publish(&mut self) {
         self.is_publishing = true;
-        if !self.keyed.is_empty() {
+        if !self.key_record.is_empty() {
             let mut keys = self.replica.keys.lock();
-            for (keyed, index, number) in self.keyed.drain(..) {
-                keys.record(keyed, index, number);
+            for (key_record, index, number) in self.key_record.drain(..) {
+                keys.record(key_record, index, number);
             }
         }
         for EntryRecords { bytes, last, last_uncaptured } in self.records.drain(..) {
@@ -163,19 +163,19 @@ impl Machine {
         if header.epoch.leader != entry.leader || header.first != work.transaction_number() + 1 {
             return Applied::Fenced;
         }
-        let crc = checksum_of(&entry.payload);
+        let crc = payload_checksum(&entry.payload);
         if header.parts == 1 {
             self.drop_parts();
             let prepared = self.replica.take_prepared(&header, crc);
-            self.apply_whole(work, entry.index, &parsed, prepared);
+            self.apply_single(work, entry.index, &parsed, prepared);
             return Applied::Done;
         }
-        if !self.collect(parsed) {
+        if !self.buffer_part(parsed) {
             return Applied::Fenced;
         }
         let is_complete = self.is_complete();
         if !is_complete && (self.verify || !self.replica.is_prepared(&header)) {
-            self.gather(work, entry.index);
+            self.apply_buffered_parts(work, entry.index);
         }
         if is_complete {
             let prepared = self.replica.take_prepared(&header, crc);
@@ -185,18 +185,19 @@ impl Machine {
     }
 
     /// Applies a single-part entry.
-    fn apply_whole(&mut self, work: &mut ApplyWork, index: LogIndex, entry: &Entry, prepared: Option<View>) {
+    fn apply_single(&mut self, work: &mut ApplyWork, index: LogIndex, entry: &Entry, prepared: Option<View>) {
         let header = entry.header;
         let reads_effects = prepared.is_none() || self.verify;
         if reads_effects || header.has_keys {
             let mut reader = BodyReader::new(&header, !reads_effects);
             let draft = reads_effects.then(|| work.draft());
-            let mut keyed = Vec::new();
-            let read = feed(&mut reader, &entry.body, draft, index, &mut keyed);
+            let mut key_record = Vec::new();
+            let read = feed(&mut reader, &entry.body, draft, index, &mut key_record);
             if let Err(error) = read.and_then(|()| reader.finish()) {
                 unreadable(index, &error);
             }
-            self.keyed.extend(keyed.into_iter().map(|(keyed, number)| (keyed, index, number)));
+            self.key_record
+                .extend(key_record.into_iter().map(|(key_record, number)| (key_record, index, number)));
         }
         self.record(index, &header, std::slice::from_ref(&entry.body));
         self.adopt_prepared(work, index, &header, prepared);
@@ -205,7 +206,7 @@ impl Machine {
     fn record(&mut self, index: LogIndex, header: &EntryHeader, bodies: &[Bytes]) {
         let bytes_max = self.replica.history.lock().part_bytes_max();
         // The history has its own limit and does not count toward memory pinned by old views.
-        let records = untracked(|| EntryRecords::of(header, bodies, bytes_max));
+        let records = untracked(|| EntryRecords::from_parts(header, bodies, bytes_max));
         self.records.push(records.unwrap_or_else(|error| unreadable(index, &error)));
     }
 
@@ -236,15 +237,13 @@ impl Machine {
         self.state.outcomes.record_applied(header, index);
     }
 
-    // ------------------------------------------------------------------------------------------------ parts
-
     fn drop_parts(&mut self) {
         self.state.parts = None;
-        self.gathering = None;
+        self.partial = None;
     }
 
     /// Buffers a part. Returns false if it is out of sequence, in which case its entry can never complete.
-    fn collect(&mut self, entry: Entry) -> bool {
+    fn buffer_part(&mut self, entry: Entry) -> bool {
         if entry.part == 0 {
             self.drop_parts();
             self.state.parts = Some(PartialEntry { header: entry.header, bodies: Vec::new() });
@@ -265,17 +264,17 @@ impl Machine {
     }
 
     /// Applies the pending buffered parts to a private draft.
-    fn gather(&mut self, work: &ApplyWork, index: LogIndex) {
+    fn apply_buffered_parts(&mut self, work: &ApplyWork, index: LogIndex) {
         let Some(parts) = &self.state.parts else { return };
-        let gathering = self.gathering.get_or_insert_with(|| Gathering {
+        let partial = self.partial.get_or_insert_with(|| PartialApply {
             reader: BodyReader::new(&parts.header, false),
             draft: Box::new(work.copy()),
-            keyed: Vec::new(),
+            key_record: Vec::new(),
             read: 0,
         });
-        let Gathering { reader, draft, keyed, read } = gathering;
+        let PartialApply { reader, draft, key_record, read } = partial;
         for body in &parts.bodies[*read..] {
-            if let Err(error) = feed(reader, body, Some(&mut *draft), index, keyed) {
+            if let Err(error) = feed(reader, body, Some(&mut *draft), index, key_record) {
                 unreadable(index, &error);
             }
             *read += 1;
@@ -285,28 +284,29 @@ impl Machine {
     /// Applies an entry whose last part has arrived.
     fn apply_parts(&mut self, work: &mut ApplyWork, index: LogIndex, prepared: Option<View>) {
         if prepared.is_none() || self.verify {
-            self.gather(work, index);
+            self.apply_buffered_parts(work, index);
         }
         let Some(parts) = self.state.parts.take() else { return };
-        let (reader, keyed) = match self.gathering.take() {
-            Some(Gathering { reader, draft, keyed, .. }) => {
+        let (reader, key_record) = match self.partial.take() {
+            Some(PartialApply { reader, draft, key_record, .. }) => {
                 *work = ApplyWork::Draft(draft);
-                (reader, keyed)
+                (reader, key_record)
             }
             None => {
-                let (mut reader, mut keyed) = (BodyReader::new(&parts.header, true), Vec::new());
+                let (mut reader, mut key_record) = (BodyReader::new(&parts.header, true), Vec::new());
                 for body in &parts.bodies {
-                    if let Err(error) = feed(&mut reader, body, None, index, &mut keyed) {
+                    if let Err(error) = feed(&mut reader, body, None, index, &mut key_record) {
                         unreadable(index, &error);
                     }
                 }
-                (reader, keyed)
+                (reader, key_record)
             }
         };
         if let Err(error) = reader.finish() {
             unreadable(index, &error);
         }
-        self.keyed.extend(keyed.into_iter().map(|(keyed, number)| (keyed, index, number)));
+        self.key_record
+            .extend(key_record.into_iter().map(|(key_record, number)| (key_record, index, number)));
         self.record(index, &parts.header, &parts.bodies);
         self.adopt_prepared(work, index, &parts.header, prepared);
     }
@@ -319,20 +319,20 @@ fn feed(
     body: &[u8],
     mut draft: Option<&mut Draft>,
     index: LogIndex,
-    all_keyed: &mut Vec<(Keyed, u64)>,
+    key_records: &mut Vec<(KeyRecord, u64)>,
 ) -> Result<(), EntryError> {
-    reader.feed(body, &mut |piece| match piece {
-        EntryPiece::Effect(number, effect) => {
+    reader.feed(body, &mut |item| match item {
+        EntryItem::Effect(number, effect) => {
             let applied = draft.as_mut().map_or(Ok(()), |draft| draft.apply(&effect));
             if let Err(error) = applied {
                 panic!("transaction {number} in log entry {index} does not apply to the graph: {error}");
             }
         }
-        EntryPiece::End(number, keyed) => {
+        EntryItem::End(number, key_record) => {
             if let Some(draft) = &mut draft {
                 draft.finish_transaction(number);
             }
-            all_keyed.extend(keyed.map(|keyed| (keyed, number)));
+            key_records.extend(key_record.map(|key_record| (key_record, number)));
         }
     })
 }
@@ -442,7 +442,7 @@ impl StateMachine for Machine {
         if self.catalog.is_some() { entry_kinds::frees_space } else { |_| false }
     }
 
-    fn keep_state(&self) -> Option<Box<dyn Send>> {
+    fn pin_state(&self) -> Option<Box<dyn Send>> {
         (!self.is_recovering).then(|| Box::new(self.state.view.clone()) as _)
     }
 
@@ -488,7 +488,7 @@ impl StateMachine for Machine {
         );
         self.state = SnapshotState { view: state.view.with_deferred_builds(), applied: last, ..state };
         self.replica.record_fingerprints(&[(last.unwrap_or(0), self.state.view.fingerprint())]);
-        self.gathering = None;
+        self.partial = None;
         *self.replica.keys.lock() = keys;
         // Free the old history outside the lock.
         let _replaced = self.replica.history.lock().replace(history);

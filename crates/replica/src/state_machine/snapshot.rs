@@ -69,18 +69,18 @@ fn read_with(
     history_bytes_max: usize,
     read_graph: fn(&mut dyn Read) -> io::Result<View>,
 ) -> io::Result<Content> {
-    let mut head = [0; 5];
-    input.read_exact(&mut head)?;
-    if &head[..4] != MAGIC {
-        return Err(bad("it does not begin with SMYC"));
+    let mut prefix = [0; 5];
+    input.read_exact(&mut prefix)?;
+    if &prefix[..4] != MAGIC {
+        return Err(invalid_data("it does not begin with SMYC"));
     }
-    if head[4] != VERSION {
-        return Err(bad(&format!("it has version {}, this program reads {VERSION}", head[4])));
+    if prefix[4] != VERSION {
+        return Err(invalid_data(&format!("it has version {}, this program reads {VERSION}", prefix[4])));
     }
     let (applied, outcomes, partial): (_, Outcomes, Option<_>) =
         read_block(input, "the state before the graph", BLOCK_BYTES_MAX)?;
     if outcomes.ranges.len() > EPOCHS_MAX {
-        return Err(bad("it lists too many epochs"));
+        return Err(invalid_data("it lists too many epochs"));
     }
     let parts = partial.map(|(header, count)| read_parts(header, count, input)).transpose()?;
     let keys = KeyTable::read(input)?;
@@ -92,12 +92,12 @@ fn read_with(
 
 fn read_parts(header: EntryHeader, count: u32, input: &mut dyn Read) -> io::Result<PartialEntry> {
     if !(1..header.parts).contains(&count) {
-        return Err(bad("it holds none or all of the parts of an entry that was not applied"));
+        return Err(invalid_data("it holds none or all of the parts of an entry that was not applied"));
     }
     let bodies = (0..count).map(|_| read_block(input, "a part of an entry", BLOCK_BYTES_MAX));
     Ok(PartialEntry { header, bodies: bodies.collect::<io::Result<_>>()? })
 }
 
-fn bad(what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("snapshot content: {what}"))
+fn invalid_data(message: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("snapshot content: {message}"))
 }

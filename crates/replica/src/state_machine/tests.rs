@@ -7,10 +7,10 @@ use samyama_graph::{Draft, Effect, KeyId, LabelId, NodeId, TokenKind, Value};
 use samyama_raft::{Applied, CommittedEntry, Leadership, LogIndex, StateMachine};
 
 use super::Machine;
-use crate::entry::{BodyReader, Entry, EntryBuilder, EntryPiece, WriterEpoch};
+use crate::entry::{BodyReader, Entry, EntryBuilder, EntryItem, WriterEpoch};
 use crate::history::changes::CaptureMode;
 use crate::history::record::{Description, Origin};
-use crate::keys::{ForwardKey, ForwardKeyStatus, Keyed, TransactionKeys};
+use crate::keys::{ForwardKey, ForwardKeyStatus, KeyRecord, TransactionKeys};
 use crate::limits::PART_BYTES_MAX;
 use crate::state::{ReplicaState, TransactionOutcome};
 
@@ -26,12 +26,12 @@ fn label() -> Vec<Effect> {
 }
 
 /// Describes a transaction with a long user name, so that the description gets split too.
-fn push(builder: &mut EntryBuilder, effects: &[Effect], keyed: Option<&Keyed>) -> Result<(), usize> {
+fn push(builder: &mut EntryBuilder, effects: &[Effect], key_record: Option<&KeyRecord>) -> Result<(), usize> {
     let (draft, origin) =
         (&Draft::default(), &Origin { user: Some("u".repeat(40).into()), ..Origin::default() });
     builder.push(
         effects,
-        keyed,
+        key_record,
         &Description { draft, commit_us: 1, origin, mode: CaptureMode::Off, changes_bytes_max: 0 },
     )
 }
@@ -62,18 +62,18 @@ fn entry_round_trips_and_detects_bit_flips() {
         assert!(Entry::parse(&corrupt.into()).is_err(), "flipping bit {bit} went undetected");
     }
     for length in 0..payload.len() {
-        let cut = payload.slice(..length);
-        assert!(Entry::parse(&cut).is_err(), "truncation to {length} bytes went undetected");
+        let truncated = payload.slice(..length);
+        assert!(Entry::parse(&truncated).is_err(), "truncation to {length} bytes went undetected");
     }
 }
 
-/// Reads the body in pieces of `size` bytes. Returns each transaction number with its number of effects.
+/// Reads the body in chunks of `size` bytes. Returns each transaction number with its number of effects.
 fn read(entry: &Entry, size: usize) -> Vec<(u64, usize)> {
     let (mut reader, mut seen, mut effects) = (BodyReader::new(&entry.header, false), Vec::new(), 0);
-    for piece in entry.body.chunks(size) {
-        let fed = reader.feed(piece, &mut |piece| match piece {
-            EntryPiece::Effect(..) => effects += 1,
-            EntryPiece::End(number, _) => seen.push((number, std::mem::take(&mut effects))),
+    for chunk in entry.body.chunks(size) {
+        let fed = reader.feed(chunk, &mut |item| match item {
+            EntryItem::Effect(..) => effects += 1,
+            EntryItem::End(number, _) => seen.push((number, std::mem::take(&mut effects))),
         });
         fed.expect("valid encoding");
     }
@@ -91,10 +91,10 @@ fn a_body_can_be_split_at_any_byte() {
     }
     // The ends of transactions are also found when effects are skipped.
     let (mut reader, mut ends) = (BodyReader::new(&parsed.header, true), 0);
-    for piece in parsed.body.chunks(7) {
-        let fed = reader.feed(piece, &mut |piece| match piece {
-            EntryPiece::Effect(..) => panic!("effects should be skipped"),
-            EntryPiece::End(..) => ends += 1,
+    for chunk in parsed.body.chunks(7) {
+        let fed = reader.feed(chunk, &mut |item| match item {
+            EntryItem::Effect(..) => panic!("effects should be skipped"),
+            EntryItem::End(..) => ends += 1,
         });
         fed.expect("valid encoding");
     }
@@ -129,7 +129,7 @@ fn entries_with_the_wrong_leader_or_number_are_fenced() {
     assert_eq!(outcomes.outcome(EPOCH, 2), TransactionOutcome::Applied(2));
     assert_eq!(
         outcomes.outcome(EPOCH, 3),
-        TransactionOutcome::Never,
+        TransactionOutcome::NotApplied,
         "fenced, and a later leader has been seen"
     );
 }
@@ -152,9 +152,9 @@ fn a_snapshot_contains_the_graph_and_proposal_outcomes() {
     let mut other = Machine::new(Arc::clone(&restored), false);
     let staged = (other.decode_snapshot())(&mut bytes.as_slice()).expect("valid encoding");
     other.install(staged, Some(8));
-    let (here, there) = (replica.published(), restored.published());
-    assert_eq!(here.view.fingerprint(), there.view.fingerprint());
-    assert_eq!((there.index, there.leader), (8, Some(LEADER)));
+    let (local, remote) = (replica.published(), restored.published());
+    assert_eq!(local.view.fingerprint(), remote.view.fingerprint());
+    assert_eq!((remote.index, remote.leader), (8, Some(LEADER)));
     assert_eq!(restored.outcomes(), replica.outcomes());
     // Both continue identically.
     let next = committed(9, LEADER, entry(EPOCH, 4, &[transaction(6)]));
@@ -168,8 +168,6 @@ fn a_snapshot_contains_the_graph_and_proposal_outcomes() {
     }
 }
 
-// ---------------------------------------------------------------------------------------------------- parts
-
 /// Returns the parts of a large entry. Every node has a long string so that parts split in the middle of
 /// effects.
 fn parts(epoch: WriterEpoch, first: u64, nodes: std::ops::Range<u64>) -> Vec<Bytes> {
@@ -180,14 +178,15 @@ fn parts(epoch: WriterEpoch, first: u64, nodes: std::ops::Range<u64>) -> Vec<Byt
         labels: vec![LabelId(0)],
         properties: vec![(KeyId(0), text.clone())],
     };
-    let keyed = Keyed {
+    let key_record = KeyRecord {
         keys: TransactionKeys { forward: Some(forward_key(first)), client: None },
         is_abandoned: false,
-        stamp_ms: 0,
+        timestamp_ms: 0,
         table_bytes_max: 1 << 20,
         stored_results: Arc::from([]),
     };
-    push(&mut builder, &nodes.map(create).collect::<Vec<_>>(), Some(&keyed)).expect("within the size limit");
+    push(&mut builder, &nodes.map(create).collect::<Vec<_>>(), Some(&key_record))
+        .expect("within the size limit");
     let (header, payloads) = builder.finish();
     assert_eq!(payloads.len(), header.parts as usize);
     assert!(payloads.iter().all(|payload| payload.len() < PART_BYTES_MAX + 100));
@@ -198,7 +197,7 @@ fn forward_key(sequence: u64) -> ForwardKey {
     ForwardKey { node: 1, incarnation: 1, sequence, resolved_below: 0 }
 }
 
-/// Returns a log with a leader's first entry at index 1, the names at index 2, and these entries after them.
+/// Returns a log with a leader's first entry at index 1, the tokens at index 2, and these entries after them.
 fn log(entries: impl IntoIterator<Item = (Leadership, Bytes)>) -> Vec<CommittedEntry> {
     let names = vec![
         label()[0].clone(),
@@ -238,9 +237,9 @@ fn a_large_entry_takes_effect_with_its_last_part() {
     let between =
         log.iter().cloned().flat_map(|entry| [entry.clone(), committed(0, entry.leader, Bytes::new())]);
     let between: Vec<_> = between.zip(1..).map(|(entry, index)| CommittedEntry { index, ..entry }).collect();
-    let whole = ReplicaState::new();
-    Machine::new(Arc::clone(&whole), false).apply(between);
-    assert_eq!(whole.published().view.fingerprint(), replica.published().view.fingerprint());
+    let reference = ReplicaState::new();
+    Machine::new(Arc::clone(&reference), false).apply(between);
+    assert_eq!(reference.published().view.fingerprint(), replica.published().view.fingerprint());
 }
 
 #[test]
@@ -258,7 +257,7 @@ fn a_change_of_leader_between_parts_discards_them() {
         assert_eq!(replica.published().view.node_count(), 1, "only the later entry took effect");
         assert_eq!(applied.last(), Some(&Applied::Done));
         assert_eq!(applied.iter().filter(|outcome| **outcome == Applied::Fenced).count(), parts.len() - at);
-        assert_eq!(replica.outcomes().outcome(EPOCH, 2), TransactionOutcome::Never);
+        assert_eq!(replica.outcomes().outcome(EPOCH, 2), TransactionOutcome::NotApplied);
     }
 }
 
@@ -283,9 +282,9 @@ fn a_missing_part_discards_the_entry() {
 }
 
 #[test]
-fn a_snapshot_between_parts_holds_them() {
+fn a_snapshot_includes_buffered_parts() {
     let log = log(parts(EPOCH, 2, 0..300).into_iter().map(|part| (LEADER, part)));
-    let (whole, _) = run(&log);
+    let (reference, _) = run(&log);
     for at in 2..log.len() {
         let mut machine = Machine::new(ReplicaState::new(), false);
         machine.apply(log[..at].to_vec());
@@ -296,9 +295,9 @@ fn a_snapshot_between_parts_holds_them() {
         let staged = (other.decode_snapshot())(&mut bytes.as_slice()).expect("valid encoding");
         other.install(staged, Some(at as u64));
         other.apply(log[at..].to_vec());
-        let (here, there) = (replica.published(), whole.published());
-        assert_eq!(here.view.fingerprint(), there.view.fingerprint(), "snapshot after entry {at}");
-        assert_eq!(replica.forward_key(&forward_key(2)), whole.forward_key(&forward_key(2)));
+        let (local, remote) = (replica.published(), reference.published());
+        assert_eq!(local.view.fingerprint(), remote.view.fingerprint(), "snapshot after entry {at}");
+        assert_eq!(replica.forward_key(&forward_key(2)), reference.forward_key(&forward_key(2)));
         if at > 2 {
             for bit in [8 * 60, 8 * 100_000, bytes.len() * 8 - 1] {
                 let mut corrupt = bytes.clone();
@@ -319,7 +318,7 @@ fn recovery_copies_no_pages_and_publishes_only_at_its_end() {
         machine.apply(vec![committed(1, LEADER, entry(EPOCH, 1, &[label(), nodes]))]);
         let before = replica.allocated_bytes();
         let scattered = (0..200).map(|at| Effect::DeleteNode { id: NodeId(at * 100) }).collect();
-        let _kept = machine.keep_state();
+        let _pinned = machine.pin_state();
         machine.apply(vec![committed(2, LEADER, entry(EPOCH, 3, &[scattered]))]);
         assert_eq!(replica.published().index, if is_recovering { 0 } else { 2 });
         machine.set_recovering(false);

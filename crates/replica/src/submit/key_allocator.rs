@@ -23,12 +23,12 @@ struct AllocatorState {
     incarnation: u64,
     next: u64,
     /// The keys that are not resolved yet.
-    open: BTreeSet<u64>,
+    unresolved: BTreeSet<u64>,
 }
 
 /// The key of one write. Dropping it marks the key as resolved.
 pub struct AllocatedKey {
-    ring: Arc<KeyAllocator>,
+    allocator: Arc<KeyAllocator>,
     incarnation: u64,
     sequence: u64,
 }
@@ -40,14 +40,14 @@ impl KeyAllocator {
 
     /// Allocates a unique key.
     pub fn allocate(self: &Arc<Self>) -> AllocatedKey {
-        let mut ring = self.state.lock();
-        if ring.incarnation == 0 {
-            ring.incarnation = self.incarnation();
+        let mut state = self.state.lock();
+        if state.incarnation == 0 {
+            state.incarnation = self.incarnation();
         }
-        let (incarnation, sequence) = (ring.incarnation, ring.next);
-        ring.next += 1;
-        ring.open.insert(sequence);
-        AllocatedKey { ring: Arc::clone(self), incarnation, sequence }
+        let (incarnation, sequence) = (state.incarnation, state.next);
+        state.next += 1;
+        state.unresolved.insert(sequence);
+        AllocatedKey { allocator: Arc::clone(self), incarnation, sequence }
     }
 
     /// Begins a new incarnation. Keys of the old one are no longer tracked.
@@ -66,13 +66,13 @@ impl KeyAllocator {
 impl AllocatedKey {
     /// Returns the key to send, with the current resolved watermark.
     pub fn key(&self) -> ForwardKey {
-        let ring = self.ring.state.lock();
-        let resolved_below = match ring.open.first() {
-            Some(first) if ring.incarnation == self.incarnation => *first,
+        let state = self.allocator.state.lock();
+        let resolved_below = match state.unresolved.first() {
+            Some(first) if state.incarnation == self.incarnation => *first,
             _ => 0,
         };
         ForwardKey {
-            node: self.ring.node,
+            node: self.allocator.node,
             incarnation: self.incarnation,
             sequence: self.sequence,
             resolved_below,
@@ -82,9 +82,9 @@ impl AllocatedKey {
 
 impl Drop for AllocatedKey {
     fn drop(&mut self) {
-        let mut ring = self.ring.state.lock();
-        if ring.incarnation == self.incarnation {
-            ring.open.remove(&self.sequence);
+        let mut state = self.allocator.state.lock();
+        if state.incarnation == self.incarnation {
+            state.unresolved.remove(&self.sequence);
         }
     }
 }
@@ -96,12 +96,12 @@ pub struct ForwardMetadata {
     /// Whether an earlier attempt may still be in flight. If so, the key is logged even for a no-op.
     pub is_retry: bool,
     /// Used with COMMIT: commit nothing, but prevent this key from taking effect later.
-    pub resolves: bool,
+    pub resolve_only: bool,
 }
 
 impl ForwardMetadata {
     pub fn to_value(self) -> Value {
-        let flags = Value::Integer(i64::from(self.is_retry) | i64::from(self.resolves) << 1);
+        let flags = Value::Integer(i64::from(self.is_retry) | i64::from(self.resolve_only) << 1);
         vec![self.key.to_value(), flags].into()
     }
 
@@ -110,7 +110,7 @@ impl ForwardMetadata {
         let Value::List(parts) = value else { return None };
         let [key, Value::Integer(flags)] = parts.as_slice() else { return None };
         let key = ForwardKey::from_value(key)?;
-        Some(Self { key, is_retry: flags & 1 != 0, resolves: flags & 2 != 0 })
+        Some(Self { key, is_retry: flags & 1 != 0, resolve_only: flags & 2 != 0 })
     }
 }
 
@@ -120,25 +120,25 @@ mod tests {
 
     #[test]
     fn the_watermark_advances_past_consecutive_dropped_keys() {
-        let ring = KeyAllocator::new(3, ReplicaState::new());
-        let (first, two, three) = (ring.allocate(), ring.allocate(), ring.allocate());
-        assert_eq!([first.key().sequence, two.key().sequence, three.key().sequence], [0, 1, 2]);
-        drop(two);
-        assert_eq!(three.key().resolved_below, 0, "the first key is unresolved");
+        let allocator = KeyAllocator::new(3, ReplicaState::new());
+        let (first, second, third) = (allocator.allocate(), allocator.allocate(), allocator.allocate());
+        assert_eq!([first.key().sequence, second.key().sequence, third.key().sequence], [0, 1, 2]);
+        drop(second);
+        assert_eq!(third.key().resolved_below, 0, "the first key is unresolved");
         drop(first);
-        assert_eq!(three.key().resolved_below, 2);
-        ring.renew();
-        let new = ring.allocate();
-        assert!(new.key().incarnation > 0 && new.key().incarnation >= three.key().incarnation);
-        drop(three);
+        assert_eq!(third.key().resolved_below, 2);
+        allocator.renew();
+        let new = allocator.allocate();
+        assert!(new.key().incarnation > 0 && new.key().incarnation >= third.key().incarnation);
+        drop(third);
         assert_eq!(new.key().resolved_below, 0);
     }
 
     #[test]
     fn forward_metadata_round_trips() {
         let key = ForwardKey { node: 1, incarnation: 2, sequence: 3, resolved_below: 4 };
-        for (is_retry, resolves) in [(false, false), (true, false), (false, true)] {
-            let forwarding = ForwardMetadata { key, is_retry, resolves };
+        for (is_retry, resolve_only) in [(false, false), (true, false), (false, true)] {
+            let forwarding = ForwardMetadata { key, is_retry, resolve_only };
             assert_eq!(ForwardMetadata::from_value(&forwarding.to_value()), Some(forwarding));
         }
         assert_eq!(ForwardMetadata::from_value(&Value::Null), None);

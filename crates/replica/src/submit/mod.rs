@@ -77,13 +77,13 @@ pub enum SubmitError<F> {
 pub enum Resolution {
     Applied(LogIndex),
     /// Nothing with the key has taken effect, and nothing will.
-    Never,
+    NotApplied,
     Unknown,
 }
 
 impl From<&AppliedTransaction> for Resolution {
     fn from(applied: &AppliedTransaction) -> Self {
-        if applied.is_abandoned { Resolution::Never } else { Resolution::Applied(applied.index) }
+        if applied.is_abandoned { Resolution::NotApplied } else { Resolution::Applied(applied.index) }
     }
 }
 
@@ -110,7 +110,7 @@ pub trait Leader: Sync {
 
 /// How to handle losing the leader before it responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Loss {
+enum OnLeaderLoss {
     /// The write has a key and can be retried.
     Retry,
     /// Nothing takes effect before COMMIT, so nothing was done.
@@ -119,7 +119,7 @@ enum Loss {
 
 /// The retry state of a write.
 pub struct Submission {
-    loss: Loss,
+    loss: OnLeaderLoss,
     /// Allocated when the write is first forwarded.
     key: Option<AllocatedKey>,
     /// Whether an attempt under the key may have succeeded.
@@ -131,31 +131,31 @@ pub struct Submission {
 }
 
 impl Submission {
-    fn new(loss: Loss, deadline: Option<Instant>) -> Self {
+    fn new(loss: OnLeaderLoss, deadline: Option<Instant>) -> Self {
         Self { loss, key: None, may_have_committed: false, until: None, deadline }
     }
 
     /// Begins an auto-commit write.
-    pub fn once(deadline: Option<Instant>) -> Self {
-        Self::new(Loss::Retry, deadline)
+    pub fn auto_commit(deadline: Option<Instant>) -> Self {
+        Self::new(OnLeaderLoss::Retry, deadline)
     }
 
     /// Begins a statement of an explicit transaction. Nothing takes effect before COMMIT.
     pub fn uncommitted() -> Self {
-        Self::new(Loss::NotDone, None)
+        Self::new(OnLeaderLoss::NotDone, None)
     }
 
     /// Returns the forwarding metadata, allocating a key if needed.
     pub fn forward_metadata(&mut self, keys: &Arc<KeyAllocator>) -> ForwardMetadata {
         let key = self.key.get_or_insert_with(|| keys.allocate()).key();
-        ForwardMetadata { key, is_retry: self.may_have_committed, resolves: false }
+        ForwardMetadata { key, is_retry: self.may_have_committed, resolve_only: false }
     }
 
     /// Returns the forwarding metadata only if the write was forwarded before. A purely local write needs no
     /// key.
     pub fn retry_metadata(&self) -> Option<ForwardMetadata> {
         let key = self.key.as_ref()?.key();
-        Some(ForwardMetadata { key, is_retry: self.may_have_committed, resolves: false })
+        Some(ForwardMetadata { key, is_retry: self.may_have_committed, resolve_only: false })
     }
 
     /// Records a response from the leader, which resets the retry deadline.
@@ -175,7 +175,7 @@ pub async fn prepare_retry<L: Leader>(
 ) -> Result<(), SubmitError<L::Failure>> {
     let host = Arc::clone(leader.replica().host());
     let now = host.now();
-    let in_time = |time| submission.deadline.map_or(now + time, |deadline| deadline.min(now + time));
+    let capped_deadline = |time| submission.deadline.map_or(now + time, |deadline| deadline.min(now + time));
     let until = match (attempt_error, submission.loss) {
         (AttemptError::Final(failure), _) => return Err(SubmitError::Failed(failure)),
         (AttemptError::Failed(failure), _) => {
@@ -187,21 +187,21 @@ pub async fn prepare_retry<L: Leader>(
                 // An earlier attempt succeeded, so reporting this failure would mislead the client. The retry
                 // replays the stored result.
                 Resolution::Applied(_) => until,
-                Resolution::Never => return Err(SubmitError::Failed(failure)),
+                Resolution::NotApplied => return Err(SubmitError::Failed(failure)),
                 Resolution::Unknown => return Err(SubmitError::Unknown),
             }
         }
-        (AttemptError::NotDone, _) | (AttemptError::Unknown, Loss::NotDone) => {
-            *submission.until.get_or_insert(in_time(LEADER_WAIT))
+        (AttemptError::NotDone, _) | (AttemptError::Unknown, OnLeaderLoss::NotDone) => {
+            *submission.until.get_or_insert(capped_deadline(LEADER_WAIT))
         }
         (AttemptError::StaleKey, _) if submission.may_have_committed => return Err(SubmitError::Unknown),
         (AttemptError::StaleKey, _) => {
             // The log has a later incarnation of this node, so the clock went backward.
             submission.key = None;
             leader.keys().renew();
-            *submission.until.get_or_insert(in_time(LEADER_WAIT))
+            *submission.until.get_or_insert(capped_deadline(LEADER_WAIT))
         }
-        (AttemptError::Unknown, Loss::Retry) => {
+        (AttemptError::Unknown, OnLeaderLoss::Retry) => {
             // The timeout runs from the first loss only.
             let is_first = !std::mem::replace(&mut submission.may_have_committed, true);
             let until = submission.until.filter(|_| !is_first).unwrap_or(now + RESOLVE_TIMEOUT);
@@ -240,8 +240,8 @@ pub async fn resolve<L: Leader>(leader: &L, allocated: &AllocatedKey, until: Ins
 /// Resolves a key on the local writer. Returns None if this node is not the leader.
 pub async fn resolve_locally(writer: &WriterHandle, key: ForwardKey) -> Option<Resolution> {
     match writer.run(JobKind::Resolve { key }).await {
-        Reply::Response(_) => Some(Resolution::Never),
-        Reply::Repeated(applied) => Some(Resolution::from(&applied)),
+        Reply::Response(_) => Some(Resolution::NotApplied),
+        Reply::Duplicate(applied) => Some(Resolution::from(&applied)),
         Reply::Rejected(Rejection::StaleKey) => Some(Resolution::Unknown),
         Reply::Rejected(_) => None,
     }

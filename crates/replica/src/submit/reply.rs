@@ -19,7 +19,7 @@ pub enum Completion {
 pub fn interpret(reply: Reply) -> Result<Completion, AttemptError<Failure>> {
     match reply {
         Reply::Response(response) => Ok(Completion::Executed(response)),
-        Reply::Repeated(applied) => Ok(Completion::Duplicate(applied)),
+        Reply::Duplicate(applied) => Ok(Completion::Duplicate(applied)),
         Reply::Rejected(Rejection::NotLeader) => Err(AttemptError::NotDone),
         Reply::Rejected(Rejection::StaleKey) => Err(AttemptError::StaleKey),
         Reply::Rejected(Rejection::Unknown) => Err(AttemptError::Unknown),

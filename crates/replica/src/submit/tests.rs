@@ -13,14 +13,14 @@ struct Scripted {
     replica: Arc<ReplicaState>,
     keys: Arc<KeyAllocator>,
     /// The scripted responses to key resolution requests.
-    resolves: Mutex<VecDeque<Option<Resolution>>>,
+    resolutions: Mutex<VecDeque<Option<Resolution>>>,
 }
 
 impl Scripted {
-    fn new(resolves: impl IntoIterator<Item = Option<Resolution>>) -> Self {
+    fn new(resolutions: impl IntoIterator<Item = Option<Resolution>>) -> Self {
         let replica = ReplicaState::new();
         let keys = KeyAllocator::new(1, Arc::clone(&replica));
-        Self { replica, keys, resolves: Mutex::new(resolves.into_iter().collect()) }
+        Self { replica, keys, resolutions: Mutex::new(resolutions.into_iter().collect()) }
     }
 }
 
@@ -44,7 +44,7 @@ impl Leader for Scripted {
     }
 
     async fn resolve(&self, _: ForwardKey) -> Option<Resolution> {
-        self.resolves.lock().pop_front().flatten()
+        self.resolutions.lock().pop_front().flatten()
     }
 }
 
@@ -54,10 +54,10 @@ async fn retry_until_error(
     submission: &mut Submission,
     attempt_error: impl Fn() -> AttemptError<&'static str>,
 ) -> (SubmitError<&'static str>, Duration) {
-    let began = leader.replica.host().now();
+    let started = leader.replica.host().now();
     loop {
         if let Err(submit_error) = prepare_retry(leader, submission, Some(2), attempt_error()).await {
-            return (submit_error, leader.replica.host().now() - began);
+            return (submit_error, leader.replica.host().now() - started);
         }
     }
 }
@@ -65,44 +65,44 @@ async fn retry_until_error(
 #[tokio::test(start_paused = true)]
 async fn an_unaccepted_write_times_out_as_not_done() {
     let leader = Scripted::new([]);
-    let mut submission = Submission::once(None);
-    let (submit_error, after) = retry_until_error(&leader, &mut submission, || AttemptError::NotDone).await;
+    let mut submission = Submission::auto_commit(None);
+    let (submit_error, elapsed) = retry_until_error(&leader, &mut submission, || AttemptError::NotDone).await;
     assert_eq!(submit_error, SubmitError::NotDone);
-    assert!((LEADER_WAIT..LEADER_WAIT * 2).contains(&after), "{after:?}");
+    assert!((LEADER_WAIT..LEADER_WAIT * 2).contains(&elapsed), "{elapsed:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_write_is_retried_with_its_key_after_failover() {
     let leader = Scripted::new([]);
-    let mut submission = Submission::once(None);
+    let mut submission = Submission::auto_commit(None);
     let first = submission.forward_metadata(leader.keys());
     assert!(!first.is_retry);
     assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
     let second = submission.forward_metadata(leader.keys());
     assert_eq!((second.key, second.is_retry), (first.key, true));
-    let (submit_error, after) = retry_until_error(&leader, &mut submission, || AttemptError::NotDone).await;
+    let (submit_error, elapsed) = retry_until_error(&leader, &mut submission, || AttemptError::NotDone).await;
     assert_eq!(submit_error, SubmitError::Unknown, "the lost attempt may have succeeded");
     // The timeout started at the loss, just before this measurement.
-    assert!((RESOLVE_TIMEOUT - LEADER_WAIT..RESOLVE_TIMEOUT * 2).contains(&after), "{after:?}");
+    assert!((RESOLVE_TIMEOUT - LEADER_WAIT..RESOLVE_TIMEOUT * 2).contains(&elapsed), "{elapsed:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_failure_is_reported_if_no_earlier_attempt_succeeded() {
-    let leader = Scripted::new([None, Some(Resolution::Never)]);
-    let mut submission = Submission::once(None);
+    let leader = Scripted::new([None, Some(Resolution::NotApplied)]);
+    let mut submission = Submission::auto_commit(None);
     let failed = || AttemptError::Failed("division by zero");
     let reported = Err(SubmitError::Failed("division by zero"));
     assert_eq!(prepare_retry(&leader, &mut submission, Some(2), failed()).await, reported);
     submission.forward_metadata(leader.keys());
     assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
     assert_eq!(prepare_retry(&leader, &mut submission, Some(2), failed()).await, reported);
-    assert!(leader.resolves.lock().is_empty(), "the key is resolved before responding");
+    assert!(leader.resolutions.lock().is_empty(), "the key is resolved before responding");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_failure_is_suppressed_if_an_earlier_attempt_succeeded() {
     let leader = Scripted::new(std::iter::repeat_n(Some(Resolution::Applied(7)), 10_000));
-    let mut submission = Submission::once(None);
+    let mut submission = Submission::auto_commit(None);
     submission.forward_metadata(leader.keys());
     assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
     let (submit_error, _) =
@@ -113,7 +113,7 @@ async fn a_failure_is_suppressed_if_an_earlier_attempt_succeeded() {
 #[tokio::test(start_paused = true)]
 async fn a_stale_key_is_replaced_only_before_anything_was_sent_under_it() {
     let leader = Scripted::new([]);
-    let mut submission = Submission::once(None);
+    let mut submission = Submission::auto_commit(None);
     let first = submission.forward_metadata(leader.keys());
     assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::StaleKey).await, Ok(()));
     let second = submission.forward_metadata(leader.keys());
@@ -169,12 +169,12 @@ impl Transaction for ScriptedTransaction {
     }
 }
 
-fn payment<const N: usize>(
+fn transaction<const N: usize>(
     commits: [Result<LogIndex, AttemptError<&'static str>>; N],
-    resolves: impl IntoIterator<Item = Option<Resolution>>,
+    resolutions: impl IntoIterator<Item = Option<Resolution>>,
 ) -> ScriptedTransaction {
     ScriptedTransaction {
-        leader: Scripted::new(resolves),
+        leader: Scripted::new(resolutions),
         commits: commits.into(),
         sent: Vec::new(),
         runs: 0,
@@ -183,27 +183,27 @@ fn payment<const N: usize>(
 
 #[tokio::test(start_paused = true)]
 async fn a_transaction_is_replayed_only_if_it_did_not_commit() {
-    let mut lost = payment([Err(AttemptError::Unknown), Ok(9)], [Some(Resolution::Never)]);
+    let mut lost = transaction([Err(AttemptError::Unknown), Ok(9)], [Some(Resolution::NotApplied)]);
     assert_eq!((commit(&mut lost).await, lost.runs), (Ok(9), 1));
     assert_ne!(lost.sent[0], lost.sent[1], "a key that is resolved must not be used again");
 
-    let mut done = payment([Err(AttemptError::Unknown)], [None, Some(Resolution::Applied(5))]);
+    let mut done = transaction([Err(AttemptError::Unknown)], [None, Some(Resolution::Applied(5))]);
     assert_eq!((commit(&mut done).await, done.runs), (Ok(5), 0));
 
-    let mut unknown = payment([Err(AttemptError::Unknown)], []);
+    let mut unknown = transaction([Err(AttemptError::Unknown)], []);
     assert_eq!((commit(&mut unknown).await, unknown.runs), (Err(SubmitError::Unknown), 0));
 
-    let mut rejected = payment([Err(AttemptError::Failed("outdated"))], []);
+    let mut rejected = transaction([Err(AttemptError::Failed("outdated"))], []);
     assert_eq!((commit(&mut rejected).await, rejected.runs), (Err(SubmitError::Failed("outdated")), 0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn retries_of_a_rejected_statement_are_bounded() {
-    let (mut payment, mut until) = (payment([], []), None);
-    let began = payment.replica().host().now();
+    let (mut transaction, mut until) = (transaction([], []), None);
+    let started = transaction.replica().host().now();
     let attempts_max = 2 * RESOLVE_TIMEOUT.as_millis() / FORWARD_RETRY_DELAY.as_millis();
-    while resume(&mut payment, &mut until).await.is_ok() {
-        assert!(u128::from(payment.runs) < attempts_max, "retries must be delayed and bounded");
+    while resume(&mut transaction, &mut until).await.is_ok() {
+        assert!(u128::from(transaction.runs) < attempts_max, "retries must be delayed and bounded");
     }
-    assert!(payment.replica().host().now() - began >= RESOLVE_TIMEOUT);
+    assert!(transaction.replica().host().now() - started >= RESOLVE_TIMEOUT);
 }

@@ -32,7 +32,7 @@ pub async fn commit<T: Transaction>(transaction: &mut T) -> Result<LogIndex, Sub
     let until = transaction.replica().host().now() + RESOLVE_TIMEOUT;
     loop {
         let key = transaction.keys().allocate();
-        let forwarding = ForwardMetadata { key: key.key(), is_retry: false, resolves: false };
+        let forwarding = ForwardMetadata { key: key.key(), is_retry: false, resolve_only: false };
         match transaction.commit(forwarding).await {
             Ok(index) => return Ok(index),
             Err(AttemptError::NotDone) => {}
@@ -42,7 +42,7 @@ pub async fn commit<T: Transaction>(transaction: &mut T) -> Result<LogIndex, Sub
             }
             Err(AttemptError::Unknown) => match resolve(transaction, &key, until).await {
                 Resolution::Applied(index) => return Ok(index),
-                Resolution::Never => {}
+                Resolution::NotApplied => {}
                 Resolution::Unknown => return Err(SubmitError::Unknown),
             },
         }

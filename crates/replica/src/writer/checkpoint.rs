@@ -42,9 +42,9 @@ impl Checkpoints {
         [snapshot, head]: [&Draft; 2],
         history: &History,
     ) -> bool {
-        let is_far =
-            |start: &Graph| !history.has_few_since(start.transaction_number(), reads, LIGHT_CHANGES_MAX);
-        if reads.is_empty() || !self.start(reads, snapshot).is_ok_and(is_far) {
+        let is_too_old =
+            |start: &Graph| !history.has_at_most_since(start.transaction_number(), reads, LIGHT_CHANGES_MAX);
+        if reads.is_empty() || !self.start(reads, snapshot).is_ok_and(is_too_old) {
             return false;
         }
         let at =

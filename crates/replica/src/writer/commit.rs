@@ -3,7 +3,7 @@
 use samyama_exec::ReadSet;
 
 use super::core::Core;
-use super::epoch::{OpenEpoch, Waiter, keyed};
+use super::epoch::{OpenEpoch, Waiter, key_record};
 use super::head::HeadError;
 use super::history::Effects;
 use super::job::{Job, JobKind, Rejection, reject};
@@ -85,7 +85,7 @@ impl Core {
         if transaction.rebases == 0 && !job.attempts.is_merge_queued {
             open.contention.review(transaction, self.host.now());
         }
-        if transaction.effects.is_empty() && !transaction.takes_key {
+        if transaction.effects.is_empty() && !transaction.claims_key {
             let result = WriteResult { builds: transaction.builds.clone(), ..WriteResult::default() };
             open.respond(Waiter::new(job, Ok(result)));
             return self.end(id);
@@ -104,9 +104,9 @@ impl Core {
         };
         let effects: Effects = std::mem::take(&mut transaction.effects).into();
         let stored_results = transaction.stored_results.as_slice().into();
-        let keyed = (!keys.is_empty()).then(|| open.keys.keyed(keys, stored_results, &*self.host));
-        match open.merge(&mut job.attempts, path, transaction, &effects, keyed.as_ref()) {
-            Ok(number) => open.committed(job, result, number, &effects, keyed),
+        let key_record = (!keys.is_empty()).then(|| open.keys.key_record(keys, stored_results, &*self.host));
+        match open.merge(&mut job.attempts, path, transaction, &effects, key_record.as_ref()) {
+            Ok(number) => open.committed(job, result, number, &effects, key_record),
             Err(error) => reject(job, Rejection::from_head(&error)),
         }
         self.end(id);
@@ -124,7 +124,7 @@ impl Core {
         if !matches!(open.keys.status(&statement.keys, &self.replica), KeyStatus::New) {
             // Another transaction has claimed the key. The rerun receives that transaction's result.
             self.requeue(job);
-        } else if result.effects.is_empty() && !statement.takes_key {
+        } else if result.effects.is_empty() && !statement.claims_key {
             open.respond(Waiter::new(job, Ok(result)));
         } else if self.replica.is_read_only() {
             reject(job, Rejection::ReadOnly);
@@ -141,9 +141,9 @@ impl Core {
             self.replica.record_allocation(result.added_bytes());
             result.builds.clone_from(&transaction.builds);
             let effects: Effects = std::mem::take(&mut result.effects).into();
-            let keyed = keyed(&open.keys, statement, &result, &*self.host);
-            match open.merge(&mut job.attempts, path, &transaction, &effects, keyed.as_ref()) {
-                Ok(number) => open.committed(job, result, number, &effects, keyed),
+            let key_record = key_record(&open.keys, statement, &result, &*self.host);
+            match open.merge(&mut job.attempts, path, &transaction, &effects, key_record.as_ref()) {
+                Ok(number) => open.committed(job, result, number, &effects, key_record),
                 Err(error @ HeadError::TooLarge(_)) => reject(job, Rejection::from_head(&error)),
                 // A unique key was taken or a new constraint violated meanwhile, which the next run reports.
                 Err(HeadError::Apply(_)) => return self.rerun(job, transaction),

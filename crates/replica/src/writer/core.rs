@@ -11,8 +11,8 @@ use std::time::Instant;
 use samyama_base::ticks::TimeSlice;
 use samyama_graph::{NodeId, RelationshipId, Value};
 
-use super::Bounds;
-use super::epoch::{OpenEpoch, PendingActions, Waiter, keyed};
+use super::WriterLimits;
+use super::epoch::{OpenEpoch, PendingActions, Waiter, key_record};
 use super::head::Head;
 use super::history::Effects;
 use super::job::{Job, JobKind, Rejection, reject};
@@ -22,7 +22,7 @@ use crate::engine::{self, RunOn, Statement, WriteResult};
 use crate::entry::WriterEpoch;
 use crate::history::record::Origin;
 use crate::host::{Host, in_place};
-use crate::keys::{ForwardKey, Keyed, TransactionKeys};
+use crate::keys::{ForwardKey, KeyRecord, TransactionKeys};
 use crate::limits::{ENTRY_BYTES_TARGET, WRITER_QUEUE_MAX, WRITER_ROWS_MAX, WRITER_WAIT_MAX};
 use crate::state::{Published, ReplicaState};
 
@@ -65,7 +65,7 @@ impl Core {
     }
 
     /// Opens the writer on the published graph.
-    pub fn open(&mut self, epoch: WriterEpoch, published: &Published, bounds: Bounds) {
+    pub fn open(&mut self, epoch: WriterEpoch, published: &Published, bounds: WriterLimits) {
         assert!(self.open.is_none(), "the writer is already opening");
         let mut head = Head::new(epoch, &published.view, Arc::clone(&self.replica));
         head.reserve(NodeId(bounds.entity_id_min), RelationshipId(bounds.entity_id_min));
@@ -138,7 +138,7 @@ impl Core {
     }
 
     /// Runs the next job. Returns false if there is none, or if the writer is closed.
-    pub fn run_next(&mut self, todo: &mut PendingActions) -> bool {
+    pub fn run_next(&mut self, actions: &mut PendingActions) -> bool {
         self.install_ready_indexes();
         let Some(open) = &mut self.open else { return false };
         let next =
@@ -147,7 +147,7 @@ impl Core {
         (job.attempts.merge_turn, job.attempts.upcoming) = (None, None);
         match open.locks.expected_wait(&job) {
             Some(wait) => self.park(job, wait),
-            None => self.run(job, todo),
+            None => self.run(job, actions),
         }
         true
     }
@@ -164,15 +164,15 @@ impl Core {
     ///
     /// They share an entry, so they take effect atomically. Once the entry is full or the time slice expires,
     /// the rest are rejected and must be resubmitted.
-    fn run(&mut self, mut job: Job, todo: &mut PendingActions) {
+    fn run(&mut self, mut job: Job, actions: &mut PendingActions) {
         let mut successors = std::mem::take(&mut job.successors);
         let before = self.open.as_ref().filter(|_| !successors.is_empty()).map(OpenEpoch::waiting);
         let slice = TimeSlice::start();
-        let mut result = self.run_one(job, todo);
+        let mut result = self.run_one(job, actions);
         while let Some(next) = successors.pop_front() {
             let has_capacity = |open: &OpenEpoch| open.head.batch_bytes() < ENTRY_BYTES_TARGET;
             if result && !slice.is_over() && self.open.as_ref().is_some_and(has_capacity) {
-                result = self.run_one(next, todo);
+                result = self.run_one(next, actions);
             } else {
                 result = false;
                 reject(next, Rejection::Skipped);
@@ -184,7 +184,7 @@ impl Core {
     }
 
     /// Runs one job. Returns true if it completed on the head and only awaits replication.
-    fn run_one(&mut self, mut job: Job, todo: &mut PendingActions) -> bool {
+    fn run_one(&mut self, mut job: Job, actions: &mut PendingActions) -> bool {
         if let Some(rejection) = abort_reason(&job, &*self.host) {
             self.abort_job(job, rejection);
             return false;
@@ -193,7 +193,7 @@ impl Core {
             job.id = self.next_transaction;
             self.next_transaction += 1;
         }
-        job.attempts.wanted = None;
+        job.attempts.awaited_key = None;
         if let Some((transaction, result)) = job.attempts.suspended.take() {
             self.handle(true, |core| core.finish(job, transaction, Ok(*result)));
             return false;
@@ -205,8 +205,8 @@ impl Core {
             (!is_current || matches!(job.kind, JobKind::Commit { .. })) && transaction.is_heavy()
         });
         match job.kind {
-            JobKind::Write { .. } => return self.write(job, todo),
-            JobKind::Step { .. } => self.handle(is_heavy, |core| core.step(job, todo)),
+            JobKind::Write { .. } => return self.write(job, actions),
+            JobKind::Step { .. } => self.handle(is_heavy, |core| core.step(job, actions)),
             JobKind::Commit { .. } => self.handle(is_heavy, |core| core.commit(job)),
             JobKind::Resolve { key } => self.resolve(job, key),
         }
@@ -226,7 +226,7 @@ impl Core {
     }
 
     /// Runs an auto-commit write on the head itself. Returns true if it is done and waits only for the log.
-    pub(super) fn write(&mut self, job: Job, todo: &mut PendingActions) -> bool {
+    pub(super) fn write(&mut self, job: Job, actions: &mut PendingActions) -> bool {
         let Some(open) = &mut self.open else {
             self.requeue(job);
             return false;
@@ -247,7 +247,7 @@ impl Core {
             open.keys.track_running(statement.keys.forward, &statement);
             let transaction = open.begin(job.id, None);
             open.history.set_base(transaction.id, transaction.base());
-            self.move_to_pool(job, statement, transaction, todo);
+            self.move_to_pool(job, statement, transaction, actions);
             return false;
         }
         let mark = open.head.mark(!open.locks.is_empty());
@@ -265,16 +265,16 @@ impl Core {
                 self.wait(job, wait);
                 return false;
             }
-            Ok(result) if result.effects.is_empty() && !statement.takes_key => {
+            Ok(result) if result.effects.is_empty() && !statement.claims_key => {
                 open.respond(Waiter::new(job, Ok(result)));
                 true
             }
             Ok(mut result) => {
                 self.replica.record_allocation(result.added_bytes());
                 let effects: Effects = std::mem::take(&mut result.effects).into();
-                let keyed = keyed(&open.keys, &statement, &result, &*self.host);
+                let key_record = key_record(&open.keys, &statement, &result, &*self.host);
                 let origin = statement.origin_with(&result.metadata);
-                open.commit_on_head(job, mark, result, effects, keyed, &origin)
+                open.commit_on_head(job, mark, result, effects, key_record, &origin)
             }
             Err(failed) => {
                 if failed.dirty {
@@ -282,7 +282,7 @@ impl Core {
                 }
                 if engine::is_budget_spent(&failed.error) {
                     job.attempts.is_long = true;
-                    return self.write(job, todo);
+                    return self.write(job, actions);
                 }
                 open.respond(Waiter::new(job, Err(failed.error)));
                 false
@@ -298,10 +298,11 @@ impl Core {
         let Some(open) = &mut self.open else { return self.requeue(job) };
         let keys = TransactionKeys { forward: Some(key), client: None };
         let Some(job) = open.admit(job, &keys, &self.replica) else { return };
-        let keyed = Keyed { is_abandoned: true, ..open.keys.keyed(keys, Arc::from([]), &*self.host) };
+        let key_record =
+            KeyRecord { is_abandoned: true, ..open.keys.key_record(keys, Arc::from([]), &*self.host) };
         let effects = Effects::default();
-        match open.head.apply(Arc::clone(&effects), Some(&keyed), &Origin::default()) {
-            Ok(number) => open.committed(job, WriteResult::default(), number, &effects, Some(keyed)),
+        match open.head.apply(Arc::clone(&effects), Some(&key_record), &Origin::default()) {
+            Ok(number) => open.committed(job, WriteResult::default(), number, &effects, Some(key_record)),
             Err(error) => reject(job, Rejection::from_head(&error)),
         }
     }
@@ -319,8 +320,8 @@ impl Core {
         for mut job in std::mem::take(&mut self.queue) {
             let since = *job.queued_since.get_or_insert(now);
             let rejection = abort_reason(&job, &*self.host);
-            let has_turn_left = now.saturating_duration_since(since) < WRITER_WAIT_MAX;
-            match rejection.or((!has_turn_left).then_some(Rejection::QueueTimeout)) {
+            let is_within_limit = now.saturating_duration_since(since) < WRITER_WAIT_MAX;
+            match rejection.or((!is_within_limit).then_some(Rejection::QueueTimeout)) {
                 None => self.queue.push_back(job),
                 Some(rejection) => rejected.push((job, rejection)),
             }
@@ -341,10 +342,10 @@ impl Core {
         self.drop_overdue(now);
         self.expire_locks(now);
         let Some(open) = &mut self.open else { return };
-        let is_over = |job: &Job| abort_reason(job, &*self.host).is_some();
-        let (ended, waiting) = open.merges.waiting.drain(..).partition(is_over);
+        let should_abort = |job: &Job| abort_reason(job, &*self.host).is_some();
+        let (aborted, waiting) = open.merges.waiting.drain(..).partition(should_abort);
         open.merges.waiting = waiting;
-        for job in open.locks.unpark(|_, job| is_over(job)).into_iter().chain(ended) {
+        for job in open.locks.unpark(|_, job| should_abort(job)).into_iter().chain(aborted) {
             let rejection = abort_reason(&job, &*self.host).unwrap_or(Rejection::Cancelled);
             self.abort_job(job, rejection);
         }

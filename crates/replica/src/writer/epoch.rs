@@ -10,14 +10,14 @@ use super::contention::Contention;
 use super::head::{Head, HeadError, Mark};
 use super::history::{Effects, History};
 use super::job::{Job, JobKind, Rejection, Reply, reject, send};
-use super::keys::{KeyStatus, KeysOnHead};
+use super::keys::{KeyStatus, PendingKeys};
 use super::locks::{HeldChanges, LockSettings, Locks};
 use super::merge::MergeQueue;
 use super::transaction::Transaction;
 use crate::engine::{Statement, WriteContext, WriteResult, effects_bytes};
 use crate::history::record::Origin;
 use crate::host::Host;
-use crate::keys::{Keyed, TransactionKeys};
+use crate::keys::{KeyRecord, TransactionKeys};
 use crate::state::ReplicaState;
 use crate::stored_results;
 
@@ -73,12 +73,12 @@ impl Waiter {
             reject(job, Rejection::Skipped);
             return None;
         }
-        let seen = match &job.kind {
+        let has_returned_results = match &job.kind {
             JobKind::Write { .. } | JobKind::Resolve { .. } => false,
             JobKind::Step { .. } => outcome.is_some() && transaction.is_none_or(|t| t.results_returned > 1),
             JobKind::Commit { .. } => true,
         };
-        if seen {
+        if has_returned_results {
             reject(job, Rejection::LostBase);
             return None;
         }
@@ -90,7 +90,7 @@ impl Waiter {
 ///
 /// Any job in the pending entry may have caused the panic. Each gets one retry and is rejected after a second
 /// panic, so that no statement can stall the writer.
-pub(super) fn after_panic(waiters: Vec<Waiter>, id: PanicId) -> Vec<Waiter> {
+pub(super) fn retain_retryable(waiters: Vec<Waiter>, id: PanicId) -> Vec<Waiter> {
     let mut retries = Vec::with_capacity(waiters.len());
     for mut waiter in waiters {
         if std::mem::replace(&mut waiter.job.is_suspect, true) {
@@ -125,7 +125,7 @@ pub struct OpenEpoch {
     pub(super) contention: Contention,
     pub(super) merges: MergeQueue,
     pub(super) context: WriteContext,
-    pub(super) keys: KeysOnHead,
+    pub(super) keys: PendingKeys,
     /// Jobs waiting for the pending entry.
     pub waiters: Vec<Waiter>,
     /// Jobs that completed while the pending entry was empty. They wait for the latest in-flight entry.
@@ -150,7 +150,7 @@ impl OpenEpoch {
             head,
             generation,
             locks: Locks::new(settings),
-            keys: KeysOnHead::new(retained_bytes_max),
+            keys: PendingKeys::new(retained_bytes_max),
             waiters: Vec::new(),
             dependents: Vec::new(),
         }
@@ -182,9 +182,10 @@ impl OpenEpoch {
     /// The jobs run since `before` are one session's pipelined writes. Ties those without effects to the
     /// outcome of the last transaction that follows them.
     pub(super) fn tie_to_last_transaction(&mut self, before: Waiting) {
-        let own = &self.waiters[before.waiters..];
-        let Some(last) = own.iter().rposition(|waiter| waiter.number.is_some()) else { return };
-        let (number, count) = (own[last].number, last + self.dependents.len() - before.dependents);
+        let session_waiters = &self.waiters[before.waiters..];
+        let Some(last) = session_waiters.iter().rposition(|waiter| waiter.number.is_some()) else { return };
+        let (number, count) =
+            (session_waiters[last].number, last + self.dependents.len() - before.dependents);
         self.waiters.splice(before.waiters..before.waiters, self.dependents.drain(before.dependents..));
         self.waiters[before.waiters..][..count].iter_mut().for_each(|waiter| waiter.followed_by = number);
     }
@@ -195,7 +196,7 @@ impl OpenEpoch {
         match self.keys.status(keys, replica) {
             KeyStatus::New => return Some(job),
             KeyStatus::OnHead => self.respond(Waiter::retry(job)),
-            KeyStatus::Applied(applied) => send(job.reply, Reply::Repeated(applied)),
+            KeyStatus::Applied(applied) => send(job.reply, Reply::Duplicate(applied)),
             KeyStatus::Rejected(rejection) => reject(job, rejection),
         }
         None
@@ -209,12 +210,12 @@ impl OpenEpoch {
         mark: Mark,
         result: WriteResult,
         effects: Effects,
-        keyed: Option<Keyed>,
+        key_record: Option<KeyRecord>,
         origin: &Origin,
     ) -> bool {
-        match self.head.commit(mark, Arc::clone(&effects), keyed.as_ref(), origin) {
+        match self.head.commit(mark, Arc::clone(&effects), key_record.as_ref(), origin) {
             Ok(number) => {
-                self.committed(job, result, number, &effects, keyed);
+                self.committed(job, result, number, &effects, key_record);
                 true
             }
             Err(error) => {
@@ -231,14 +232,14 @@ impl OpenEpoch {
         mut result: WriteResult,
         number: u64,
         effects: &Effects,
-        keyed: Option<Keyed>,
+        key_record: Option<KeyRecord>,
     ) {
         self.history.unregister(job.id);
         self.history.push(number, effects, result.effects_bytes, result.changes.take());
         let mut keys = TransactionKeys::default();
-        if let Some(keyed) = keyed {
-            self.keys.add(&keyed.keys, keyed.stored_results.len());
-            keys = keyed.keys;
+        if let Some(key_record) = key_record {
+            self.keys.add(&key_record.keys, key_record.stored_results.len());
+            keys = key_record.keys;
         }
         let (outcome, number) = (Some(Ok(result)), Some(number));
         self.waiters.push(Waiter { job, outcome, number, followed_by: None, keys, transaction: None });
@@ -257,17 +258,17 @@ impl OpenEpoch {
 }
 
 /// Returns the key metadata to log for an auto-commit statement, if it has keys.
-pub(super) fn keyed(
-    on_head: &KeysOnHead,
+pub(super) fn key_record(
+    pending: &PendingKeys,
     statement: &Statement,
     result: &WriteResult,
     host: &dyn Host,
-) -> Option<Keyed> {
+) -> Option<KeyRecord> {
     let keys = statement.keys.clone();
     if keys.is_empty() {
         return None;
     }
     let mut stored_results = Vec::new();
     stored_results::record(statement.digest, statement.replay_scope(), result, &mut stored_results);
-    Some(on_head.keyed(keys, stored_results.into(), host))
+    Some(pending.key_record(keys, stored_results.into(), host))
 }

@@ -5,7 +5,7 @@ use samyama_api::{Failure, codes, gql};
 use samyama_base::panics::PanicId;
 
 use super::Rejection;
-use crate::engine::contained::unchanged_message;
+use crate::engine::contained::panic_message;
 use crate::limits::CLIENT_KEY_AGE_MS_MIN;
 
 pub fn from_rejection(rejection: &Rejection) -> Failure {
@@ -89,7 +89,7 @@ pub fn no_leader() -> Failure {
 
 /// The request panicked and is known to have changed nothing.
 pub fn panicked(id: PanicId) -> Failure {
-    Failure::new(codes::UNKNOWN_ERROR, gql::INTERNAL_ERROR, unchanged_message(id))
+    Failure::new(codes::UNKNOWN_ERROR, gql::INTERNAL_ERROR, panic_message(id))
 }
 
 /// An administrator made the database read-only.

@@ -14,16 +14,16 @@ use samyama_base::clock::microseconds;
 use samyama_graph::{ApplyError, Draft, NodeId, RelationshipId, View};
 
 use super::history::Effects;
-use crate::entry::{EntryBuilder, EntryHeader, WriterEpoch, checksum_of};
+use crate::entry::{EntryBuilder, EntryHeader, WriterEpoch, payload_checksum};
 use crate::history::record::{Description, Origin};
-use crate::keys::Keyed;
+use crate::keys::KeyRecord;
 use crate::limits::LIGHT_CHANGES_MAX;
 use crate::state::{PreparedView, ReplicaState};
 
 pub struct Head {
     epoch: WriterEpoch,
     replica: Arc<ReplicaState>,
-    /// The commit time of the last transaction, in microseconds since 1970.
+    /// The commit time of the last transaction, in microseconds since the epoch.
     last_commit_us: u64,
     /// See [`History::part_bytes_max`](crate::history::History::part_bytes_max).
     part_bytes_max: usize,
@@ -149,7 +149,7 @@ impl Head {
         &mut self,
         mark: Mark,
         effects: Effects,
-        keyed: Option<&Keyed>,
+        key_record: Option<&KeyRecord>,
         origin: &Origin,
     ) -> Result<u64, HeadError> {
         let number = self.number() + 1;
@@ -157,7 +157,7 @@ impl Head {
         let commit_us = microseconds(self.replica.host().now_ns()).max(self.last_commit_us + 1);
         let (mode, changes_bytes_max) = (self.replica.capture_mode(), self.part_bytes_max);
         let description = Description { draft: &self.draft, commit_us, origin, mode, changes_bytes_max };
-        if let Err(bytes) = self.builder.push(&effects, keyed, &description) {
+        if let Err(bytes) = self.builder.push(&effects, key_record, &description) {
             self.rollback(mark);
             return Err(HeadError::TooLarge(bytes));
         }
@@ -173,7 +173,7 @@ impl Head {
     pub fn apply(
         &mut self,
         effects: Effects,
-        keyed: Option<&Keyed>,
+        key_record: Option<&KeyRecord>,
         origin: &Origin,
     ) -> Result<u64, HeadError> {
         let mark = self.mark(true);
@@ -183,7 +183,7 @@ impl Head {
                 return Err(HeadError::Apply(error));
             }
         }
-        self.commit(mark, effects, keyed, origin)
+        self.commit(mark, effects, key_record, origin)
     }
 
     /// Like `apply`, for effects already in `draft`, which must be based on the current head.
@@ -191,13 +191,13 @@ impl Head {
         &mut self,
         mut draft: Draft,
         effects: Effects,
-        keyed: Option<&Keyed>,
+        key_record: Option<&KeyRecord>,
         origin: &Origin,
     ) -> Result<u64, HeadError> {
         assert_eq!(draft.transaction_number(), self.number(), "only a draft of the head can replace it");
         draft.reserve_ids(self.reserved.0, self.reserved.1);
         let mark = Mark(Some(std::mem::replace(&mut self.draft, draft)));
-        self.commit(mark, effects, keyed, origin)
+        self.commit(mark, effects, key_record, origin)
     }
 
     /// Returns the lowest ids that are neither in use nor reserved.
@@ -227,9 +227,9 @@ impl Head {
             header.last(),
             self.number()
         );
-        let crc = payloads.last().map_or(0, |payload| checksum_of(payload));
+        let crc = payloads.last().map_or(0, |payload| payload_checksum(payload));
         for large in self.batch.drain(..).filter(|effects| effects.len() > LIGHT_CHANGES_MAX) {
-            self.replica.host().on_pool(Box::new(move || drop(large)));
+            self.replica.host().spawn_blocking(Box::new(move || drop(large)));
         }
         self.avoids_rebuild = false;
         self.sealed = self.draft.view();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use samyama_exec::{ChangeSet, Footprint, GraphChange, ReadSet};
 use samyama_graph::Effect;
 
-const CAPACITY_KEPT: usize = 256;
+const CAPACITY_MIN: usize = 256;
 /// Effects get an additional budget of this fraction of the change budget.
 const EFFECTS_DIVISOR: usize = 4;
 
@@ -68,7 +68,7 @@ impl History {
         if self.bases.is_empty() {
             return self.drop_until(number);
         }
-        self.keep_effects(effects, effects_bytes);
+        self.retain_effects(effects, effects_bytes);
         if let Some(ChangeSet { list, footprint: Some(footprint) }) = changes {
             let commit = LargeCommit { number, footprint, changes: Some(list) };
             self.large_bytes += commit.memory_bytes();
@@ -97,7 +97,7 @@ impl History {
     }
 
     /// Returns whether [`History::since`] yields at most this many changes.
-    pub fn has_few_since(&self, base: u64, reads: &ReadSet, count_max: usize) -> bool {
+    pub fn has_at_most_since(&self, base: u64, reads: &ReadSet, count_max: usize) -> bool {
         self.overlapping_since(base, reads).is_some_and(|large| {
             large.iter().map(|changes| changes.len()).sum::<usize>() + self.changes.len()
                 - self.count_until(base)
@@ -133,7 +133,7 @@ impl History {
         self.changes.partition_point(|(number, _)| *number <= last)
     }
 
-    fn keep_effects(&mut self, effects: &Effects, used_bytes: usize) {
+    fn retain_effects(&mut self, effects: &Effects, used_bytes: usize) {
         let bytes = used_bytes + (1 + effects.capacity() - effects.len()) * size_of::<Effect>();
         self.effects.push_back((Arc::clone(effects), bytes));
         self.effects_bytes += bytes;
@@ -160,7 +160,7 @@ impl History {
             self.large_bytes -= commit.memory_bytes();
         }
         self.changes.drain(..self.count_until(last));
-        if self.changes.capacity() > 8 * self.changes.len().max(CAPACITY_KEPT) {
+        if self.changes.capacity() > 8 * self.changes.len().max(CAPACITY_MIN) {
             self.changes.shrink_to_fit();
             self.effects.shrink_to_fit();
         }
@@ -175,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_old_transaction_does_not_evict_the_changes_that_a_young_one_needs() {
+    fn an_old_transaction_does_not_evict_changes_needed_by_a_newer_one() {
         let (mut history, graph) = (History::new(0, 100_000), Graph::default());
         history.set_base(1, 0);
         for number in 1..=10_000 {

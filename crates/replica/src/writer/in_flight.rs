@@ -28,14 +28,14 @@ pub struct InFlightEntry {
     proposed: Instant,
     bytes: usize,
     pub waiters: Vec<Waiter>,
-    /// The value of [`InFlight::awake`] when the entry was proposed.
+    /// The value of [`InFlight::uptime`] when the entry was proposed.
     since: Duration,
     state: EntryState,
 }
 
 enum EntryState {
     /// The outcome has not arrived yet.
-    Awaited,
+    Pending,
     /// The entry timed out. It has no waiters, but its outcome is still pending.
     TimedOut,
     /// The outcome is known, but earlier entries are unresolved.
@@ -53,8 +53,8 @@ pub struct InFlight {
     bytes: usize,
     /// The writer's running time, measured in ticks. Excludes process pauses, during which the log could not
     /// commit either.
-    awake: Duration,
-    ticked: Instant,
+    uptime: Duration,
+    last_tick: Instant,
     /// The time from the proposal of the last committed entry to its outcome.
     commit_time: Duration,
 }
@@ -66,8 +66,8 @@ impl InFlight {
             first: 0,
             outcomes: FuturesUnordered::new(),
             bytes: 0,
-            awake: Duration::ZERO,
-            ticked: now,
+            uptime: Duration::ZERO,
+            last_tick: now,
             commit_time: Duration::ZERO,
         }
     }
@@ -108,7 +108,7 @@ impl InFlight {
         now: Instant,
     ) {
         let number = self.first + self.entries.len() as u64;
-        let (since, state) = (self.awake, EntryState::Awaited);
+        let (since, state) = (self.uptime, EntryState::Pending);
         self.entries.push_back(InFlightEntry { header, proposed: now, bytes, waiters, since, state });
         self.bytes += bytes;
         self.outcomes.push(Box::pin(async move { (number, proposal.await) }));
@@ -148,39 +148,39 @@ impl InFlight {
     pub fn resolved(&mut self) -> Option<(InFlightEntry, Outcome)> {
         while let Some(mut entry) = self.entries.pop_front() {
             match std::mem::replace(&mut entry.state, EntryState::Rejected) {
-                state @ (EntryState::Awaited | EntryState::TimedOut) => {
+                state @ (EntryState::Pending | EntryState::TimedOut) => {
                     entry.state = state;
                     self.entries.push_front(entry);
                     return None;
                 }
                 EntryState::Arrived(outcome) => {
-                    self.leave(&entry);
+                    self.retire(&entry);
                     return Some((entry, outcome));
                 }
-                EntryState::Rejected => self.leave(&entry),
+                EntryState::Rejected => self.retire(&entry),
             }
         }
         None
     }
 
-    fn leave(&mut self, entry: &InFlightEntry) {
+    fn retire(&mut self, entry: &InFlightEntry) {
         self.first += 1;
         self.bytes -= entry.bytes;
     }
 
     /// Restarts the tick clock after an idle period.
     pub fn resume(&mut self, now: Instant) {
-        self.ticked = now;
+        self.last_tick = now;
     }
 
     /// Advances the clock. Returns the entries that have been in flight for `limit`, oldest first, with the
     /// jobs that wait for them. Each entry is returned only once.
     pub fn tick(&mut self, now: Instant, limit: Duration) -> Vec<(EntryHeader, Vec<Waiter>)> {
-        self.awake += now.saturating_duration_since(self.ticked).min(4 * WRITER_TICK);
-        self.ticked = now;
+        self.uptime += now.saturating_duration_since(self.last_tick).min(4 * WRITER_TICK);
+        self.last_tick = now;
         let mut overdue = Vec::new();
         for entry in &mut self.entries {
-            if matches!(entry.state, EntryState::Awaited) && self.awake - entry.since >= limit {
+            if matches!(entry.state, EntryState::Pending) && self.uptime - entry.since >= limit {
                 entry.state = EntryState::TimedOut;
                 overdue.push((entry.header, std::mem::take(&mut entry.waiters)));
             }

@@ -34,7 +34,7 @@ pub(super) struct AttemptState {
     pub reruns: u32,
     pub blocked_since: Option<Instant>,
     /// The key it last waited for.
-    pub wanted: Option<LockKey>,
+    pub awaited_key: Option<LockKey>,
     /// A result from the pool that waits for a lock or for its rebase.
     pub suspended: Option<(Box<Transaction>, Box<WriteResult>)>,
     /// The memory of that result and of its pending lock.
@@ -61,8 +61,8 @@ pub enum JobKind {
         /// The forwarding key, if the COMMIT was forwarded.
         forward: Option<ForwardKey>,
     },
-    /// Makes sure that no transaction with this key takes effect from now on. If one was applied before, the
-    /// reply is [`Reply::Repeated`].
+    /// Ensures that no transaction with this key takes effect from now on. If one was applied before, the
+    /// reply is [`Reply::Duplicate`].
     Resolve { key: ForwardKey },
 }
 
@@ -118,7 +118,7 @@ pub struct Job {
     pub(super) id: u64,
     pub(super) attempts: AttemptState,
     /// When it started waiting for this node to become leader.
-    pub(super) waits_since: Option<Instant>,
+    pub(super) waiting_since: Option<Instant>,
     /// When a tick first saw it in the queue.
     pub(super) queued_since: Option<Instant>,
     /// Pipelined jobs that follow it in the same entry. They are rejected unless it completes.
@@ -139,7 +139,7 @@ impl Job {
             is_suspect: false,
             id,
             attempts: AttemptState::default(),
-            waits_since: None,
+            waiting_since: None,
             queued_since: None,
             successors,
             is_pipelined: false,
@@ -149,7 +149,7 @@ impl Job {
 
     /// Chains a session's auto-commit writes so that each takes effect only if its predecessors do. Returns
     /// None if there are none.
-    pub fn in_order(statements: impl IntoIterator<Item = Arc<Statement>>) -> Option<(Self, Receivers)> {
+    pub fn pipeline(statements: impl IntoIterator<Item = Arc<Statement>>) -> Option<(Self, Receivers)> {
         let mut jobs = statements.into_iter().map(|statement| Self::new(JobKind::Write { statement }));
         let (mut first, receiver) = jobs.next()?;
         let mut receivers = VecDeque::from([receiver]);
@@ -173,13 +173,13 @@ impl Job {
     }
 
     /// Keeps an explicit transaction until its statement runs again. An auto-commit write gets a new one.
-    pub(super) fn put_back(&mut self, mut transaction: Box<Transaction>) {
+    pub(super) fn return_transaction(&mut self, mut transaction: Box<Transaction>) {
         transaction.discard_draft();
-        self.keep(transaction);
+        self.set_transaction(transaction);
     }
 
-    /// Like [`Job::put_back`], if the statement has not changed the draft.
-    pub(super) fn keep(&mut self, transaction: Box<Transaction>) {
+    /// Like [`Job::return_transaction`], if the statement has not changed the draft.
+    pub(super) fn set_transaction(&mut self, transaction: Box<Transaction>) {
         if let JobKind::Step { transaction: slot, .. } = &mut self.kind {
             *slot = Some(transaction);
         }
@@ -233,7 +233,7 @@ pub struct JobResponse {
     pub leader: Leadership,
     /// Whether this node provably was the leader when the statement ran, because its entry or one it waited
     /// for committed afterward. Otherwise nothing was pending, and the session can confirm with a read index.
-    pub proven: bool,
+    pub is_leader_confirmed: bool,
     /// The open transaction, which goes back to its session. None if it has failed or ended.
     pub transaction: Option<Box<Transaction>>,
 }
@@ -294,15 +294,15 @@ impl Rejection {
 pub enum Reply {
     Response(Box<JobResponse>),
     /// A transaction with one of the job's keys was applied before. This job changed nothing.
-    Repeated(AppliedTransaction),
+    Duplicate(AppliedTransaction),
     Rejected(Rejection),
 }
 
 /// Rejects a job and its pipelined successors.
 pub fn reject(job: Job, rejection: Rejection) {
     send(job.reply, Reply::Rejected(rejection));
-    for successors in job.successors {
-        reject(successors, Rejection::Skipped);
+    for successor in job.successors {
+        reject(successor, Rejection::Skipped);
     }
 }
 

@@ -8,18 +8,18 @@ use std::sync::{Arc, Weak};
 
 use super::job::Rejection;
 use crate::host::Host;
-use crate::keys::{AppliedTransaction, ForwardId, ForwardKey, ForwardKeyStatus, Keyed, TransactionKeys};
+use crate::keys::{AppliedTransaction, ForwardId, ForwardKey, ForwardKeyStatus, KeyRecord, TransactionKeys};
 use crate::limits::CLIENT_KEYS_BYTES_MAX;
 use crate::state::ReplicaState;
 
 /// The keys of transactions that are on the head and not applied yet.
 #[derive(Default)]
-pub struct KeysOnHead {
+pub struct PendingKeys {
     forwards: BTreeSet<ForwardId>,
     /// The idempotency keys, each with the size of its stored results in bytes.
     clients: BTreeMap<Arc<str>, usize>,
     client_bytes: usize,
-    /// See [`Keyed::table_bytes_max`].
+    /// See [`KeyRecord::table_bytes_max`].
     table_bytes_max: usize,
     /// The forwarding keys of admitted statements that are still running. All are unclaimed: each was new
     /// when inserted, and `add` removes it. This holds even if many later writes from the same node make the
@@ -38,18 +38,18 @@ pub enum KeyStatus {
     Rejected(Rejection),
 }
 
-impl KeysOnHead {
+impl PendingKeys {
     pub fn new(bytes_max: usize) -> Self {
         Self { table_bytes_max: bytes_max.min(CLIENT_KEYS_BYTES_MAX), ..Self::default() }
     }
 
     /// Returns the key metadata to log for a transaction.
-    pub fn keyed(&self, keys: TransactionKeys, stored_results: Arc<[u8]>, host: &dyn Host) -> Keyed {
-        let stamp_ms = keys.client.as_ref().map_or(0, |_| now_ms(host));
-        Keyed {
+    pub fn key_record(&self, keys: TransactionKeys, stored_results: Arc<[u8]>, host: &dyn Host) -> KeyRecord {
+        let timestamp_ms = keys.client.as_ref().map_or(0, |_| now_ms(host));
+        KeyRecord {
             keys,
             is_abandoned: false,
-            stamp_ms,
+            timestamp_ms,
             table_bytes_max: self.table_bytes_max as u32,
             stored_results,
         }

@@ -99,15 +99,15 @@ impl HeldChanges {
     /// Reduces many changes to the first that invalidates any of these locks. That takes one pass instead of one for each lock.
     fn narrowed_to<'l>(&self, locks: impl Iterator<Item = &'l Lock>) -> Self {
         let Self { set, before, after } = self;
-        let (mut all, mut each) = (ReadSet::default(), Vec::new());
+        let (mut all, mut validators) = (ReadSet::default(), Vec::new());
         for lock in locks.filter(|lock| set.may_affect(&lock.reads)) {
             all.extend(&lock.reads);
-            each.extend(Validator::new(&lock.reads, before, after));
+            validators.extend(Validator::new(&lock.reads, before, after));
         }
         let first = Validator::new(&all, before, after).and_then(|all| {
             // The union can be less precise than its parts.
             find_in_place(set.list.iter(), |change| {
-                all.test(*change).and_then(|_| each.iter().find_map(|reads| reads.test(*change)))
+                all.test(*change).and_then(|_| validators.iter().find_map(|reads| reads.test(*change)))
             })
         });
         let list = Arc::new(first.iter().map(|conflict| conflict.change).collect());
@@ -116,19 +116,19 @@ impl HeldChanges {
 }
 
 impl Lock {
-    fn forbids(&self, request: &LockRequest<'_>) -> Option<WaitCause> {
+    fn hard_conflict(&self, request: &LockRequest<'_>) -> Option<WaitCause> {
         let entity = self
             .reads
             .for_update()
             .zip(request.for_update)
-            .and_then(|(own, wanted)| own.first_common(wanted));
+            .and_then(|(held, requested)| held.first_common(requested));
         entity
             .map(|id| WaitCause::Key(LockKey::Entity(id)))
             .or_else(|| first_conflict(&self.reads, request.changes))
     }
 
-    fn endangers(&self, request: &LockRequest<'_>) -> Option<WaitCause> {
-        let key = request.update_locks.and_then(|wanted| self.update_locks.first_common(wanted));
+    fn soft_conflict(&self, request: &LockRequest<'_>) -> Option<WaitCause> {
+        let key = request.update_locks.and_then(|requested| self.update_locks.first_common(requested));
         key.map(|key| WaitCause::Key(LockKey::UpdateLock(key))).or_else(|| self.invalidates(request.reads))
     }
 
@@ -142,8 +142,8 @@ impl Lock {
     }
 
     fn is_overtaken_by(&self, request: &LockRequest<'_>) -> Option<WaitCause> {
-        self.forbids(request)
-            .or_else(|| self.endangers(request))
+        self.hard_conflict(request)
+            .or_else(|| self.soft_conflict(request))
             .or_else(|| self.invalidates(request.earlier_reads))
     }
 
@@ -159,7 +159,7 @@ impl Lock {
 #[derive(Default)]
 struct LockOwner {
     /// Its number in SHOW TRANSACTIONS.
-    listed_as: u64,
+    listing_number: u64,
     job: Weak<AtomicBool>,
     is_expired: Weak<AtomicBool>,
     idle_since: Option<Instant>,
@@ -204,7 +204,7 @@ impl Locks {
 
     pub(super) fn required_wait(&self, id: u64, request: &LockRequest<'_>) -> Option<LockWait> {
         let granted = self.granted.iter().filter(|(holder, _)| **holder != id);
-        let (holder, cause) = self.first_holder(granted, request, Lock::forbids)?;
+        let (holder, cause) = self.first_holder(granted, request, Lock::hard_conflict)?;
         Some(LockWait { holder, cause, is_optional: false })
     }
 
@@ -215,7 +215,7 @@ impl Locks {
         // Youngest first, so that the waiters form a chain and a release wakes only one.
         let pending = self.pending.range(..id).rev().filter(is_acyclic);
         let (holder, cause) =
-            find_in_place(granted, |(holder, lock)| Some((*holder, lock.endangers(request)?)))
+            find_in_place(granted, |(holder, lock)| Some((*holder, lock.soft_conflict(request)?)))
                 .or_else(|| self.first_holder(pending, request, Lock::is_overtaken_by))?;
         Some(LockWait { holder, cause, is_optional: true })
     }
@@ -227,16 +227,16 @@ impl Locks {
         request: &LockRequest<'_>,
         conflict: fn(&Lock, &LockRequest<'_>) -> Option<WaitCause>,
     ) -> Option<(u64, WaitCause)> {
-        let many =
+        let large =
             request.changes.filter(|changes| changes.set.list.len() > self.settings.light_effects_max());
-        let narrowed = many.map(|changes| changes.narrowed_to(locks.clone().map(|(_, lock)| lock)));
+        let narrowed = large.map(|changes| changes.narrowed_to(locks.clone().map(|(_, lock)| lock)));
         let request = &LockRequest { changes: narrowed.as_ref().or(request.changes), ..*request };
         find_in_place(locks, |(holder, lock)| Some((*holder, conflict(lock, request)?)))
     }
 
     /// Predicts a wait from the job's last attempt, to avoid a wasted execution.
     pub(super) fn expected_wait(&self, job: &Job) -> Option<LockWait> {
-        let for_key = job.attempts.wanted.and_then(|key| {
+        let for_key = job.attempts.awaited_key.and_then(|key| {
             let (holder, _) = self.granted.iter().find(|(_, lock)| lock.has(key))?;
             let wait = LockWait { holder: *holder, cause: WaitCause::Key(key), is_optional: true };
             (!self.blocked_by(job.id).contains(holder)).then_some(wait)
@@ -300,7 +300,7 @@ impl Locks {
     pub(super) fn mark_active(&mut self, job: &mut Job) {
         if let Some(owner) = self.owners.get_mut(&job.id) {
             owner.job = Arc::downgrade(job.attempts.is_expired.get_or_insert_default());
-            owner.listed_as = job.listing().map_or(0, |listing| listing.number);
+            owner.listing_number = job.listing().map_or(0, |listing| listing.number);
             owner.idle_since = None;
             owner.is_limited |=
                 job.statement().is_some_and(|statement| !statement.security.may_block_indefinitely());
@@ -309,18 +309,18 @@ impl Locks {
 
     pub(super) fn park(&mut self, wait: LockWait, job: Job) {
         if let (Some(listing), Some(holder)) = (job.listing(), self.owners.get(&wait.holder)) {
-            listing.show_blocker(holder.listed_as);
+            listing.set_blocker(holder.listing_number);
         }
         self.waiters.insert((wait.holder, job.id));
         self.waiting.insert(job.id, (wait, Box::new(job)));
     }
 
     /// Removes the matching waiters and returns them oldest first.
-    pub(super) fn unpark(&mut self, is_chosen: impl Fn(&LockWait, &Job) -> bool) -> Vec<Job> {
+    pub(super) fn unpark(&mut self, predicate: impl Fn(&LockWait, &Job) -> bool) -> Vec<Job> {
         let mut jobs = Vec::new();
-        for (id, (wait, job)) in self.waiting.extract_if(.., |_, (wait, job)| is_chosen(wait, job)) {
+        for (id, (wait, job)) in self.waiting.extract_if(.., |_, (wait, job)| predicate(wait, job)) {
             self.waiters.remove(&(wait.holder, id));
-            job.listing().inspect(|listing| listing.show_blocker(0));
+            job.listing().inspect(|listing| listing.set_blocker(0));
             jobs.push(*job);
         }
         jobs
@@ -358,12 +358,10 @@ impl Locks {
         }
         for (id, owner) in &mut self.owners {
             let (job, transaction) = (owner.job.upgrade(), owner.is_expired.upgrade());
-            let has_idled = job.is_none() && is_due(*owner.idle_since.get_or_insert(now));
-            let is_gone = job.is_none() && transaction.is_none();
-            if is_gone
-                || blocking
-                    .get(id)
-                    .is_some_and(|is_waiter_due| has_idled || owner.is_limited && *is_waiter_due)
+            let is_idle = job.is_none() && is_due(*owner.idle_since.get_or_insert(now));
+            let is_dropped = job.is_none() && transaction.is_none();
+            if is_dropped
+                || blocking.get(id).is_some_and(|is_waiter_due| is_idle || owner.is_limited && *is_waiter_due)
             {
                 job.iter().chain(&transaction).for_each(|flag| flag.store(true, Ordering::Relaxed));
                 expired.push(*id);

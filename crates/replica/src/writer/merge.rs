@@ -11,7 +11,7 @@ use super::head::HeadError;
 use super::history::Effects;
 use super::job::{AttemptState, Job};
 use super::transaction::Transaction;
-use crate::keys::Keyed;
+use crate::keys::KeyRecord;
 use crate::limits::{REBASES_MAX, SMALL_EFFECTS_MAX};
 
 /// The memory of a new index is estimated again if the graph has grown by more than this. It doubles with each rebase.
@@ -92,7 +92,7 @@ impl OpenEpoch {
         } else if let Some(draft) = self.merged_draft(transaction, count) {
             return Ok(CommitPath::Adopt(Box::new(draft)));
         } else if self.needs_rebase(transaction, count) {
-            between = self.smaller_side(transaction, count, usize::MAX);
+            between = self.commits_if_smaller(transaction, count, usize::MAX);
         } else {
             return Ok(CommitPath::Reapply);
         }
@@ -111,15 +111,15 @@ impl OpenEpoch {
         path: CommitPath,
         transaction: &Transaction,
         effects: &Effects,
-        keyed: Option<&Keyed>,
+        key_record: Option<&KeyRecord>,
     ) -> Result<u64, HeadError> {
         match path {
             CommitPath::Adopt(draft) => {
                 attempts.upcoming = self.head.replica().announce(&draft);
-                self.head.adopt(*draft, Arc::clone(effects), keyed, &transaction.origin)
+                self.head.adopt(*draft, Arc::clone(effects), key_record, &transaction.origin)
             }
             CommitPath::Reapply => {
-                let number = self.head.apply(Arc::clone(effects), keyed, &transaction.origin)?;
+                let number = self.head.apply(Arc::clone(effects), key_record, &transaction.origin)?;
                 attempts.upcoming = self.head.replica().announce(self.head.draft());
                 Ok(number)
             }
@@ -141,12 +141,12 @@ impl OpenEpoch {
             return Some(draft.clone());
         }
         let light_bytes = self.effects_max_for(transaction) * TYPICAL_EFFECT_BYTES;
-        let between = self.smaller_side(transaction, count, light_bytes)?;
+        let between = self.commits_if_smaller(transaction, count, light_bytes)?;
         draft.clone().rebased(before, head, between.iter().flat_map(|effects| effects.iter()))
     }
 
     /// Returns the commits since the snapshot, if they are smaller than the transaction's own effects and than `bytes_max`.
-    fn smaller_side(
+    fn commits_if_smaller(
         &self,
         transaction: &Transaction,
         count: usize,
@@ -173,5 +173,5 @@ impl OpenEpoch {
 fn has_outgrown_estimate(transaction: &Transaction, graph_bytes: u64) -> bool {
     let allowed_bytes = UNESTIMATED_BYTES_MAX << transaction.rebases;
     transaction.rebases < REBASES_MAX
-        && transaction.estimated_at_bytes.is_some_and(|then| graph_bytes > then + allowed_bytes)
+        && transaction.estimated_at_bytes.is_some_and(|estimated| graph_bytes > estimated + allowed_bytes)
 }

@@ -47,5 +47,5 @@ pub use self::held::HeldTransaction;
 pub use self::job::{JobKind, JobResponse, Rejection, Reply};
 pub use self::locks::LockSettings;
 pub use self::metrics::WriterMetrics;
-pub use self::run::{Bounds, ProposalLog, ReadyReceiver, WriterHandle};
+pub use self::run::{ProposalLog, ReadyReceiver, WriterHandle, WriterLimits};
 pub use self::transaction::Transaction;

@@ -45,7 +45,7 @@ impl Writer {
     }
 
     /// Handles the outcome of a proposal.
-    pub(super) fn arrived(&mut self, arrival: Arrival) {
+    pub(super) fn handle_outcome(&mut self, arrival: Arrival) {
         match self.in_flight.record(arrival, self.host.now()) {
             None => {}
             Some((epoch, waiters, ProposeError::NoSpace(reason))) => {
@@ -147,7 +147,7 @@ impl Writer {
             for waiter in waiters {
                 let outcome = match waiter.number.or(waiter.followed_by) {
                     Some(number) => replica.resolve(epoch, number, timeout).await,
-                    None => TransactionOutcome::Never,
+                    None => TransactionOutcome::NotApplied,
                 };
                 match outcome {
                     TransactionOutcome::Applied(index) => {
@@ -157,12 +157,12 @@ impl Writer {
                             drop(sender.send(Message::End(id)));
                         }
                     }
-                    TransactionOutcome::Never => {
+                    TransactionOutcome::NotApplied => {
                         if let (Some(job), Some(sender)) = (waiter.into_job(), sender.upgrade()) {
                             drop(sender.send(Message::Job(job)));
                         }
                     }
-                    TransactionOutcome::Open => reject(waiter.job, Rejection::Unknown),
+                    TransactionOutcome::Unknown => reject(waiter.job, Rejection::Unknown),
                 }
             }
         }));
@@ -177,7 +177,7 @@ fn respond(
     mut waiter: Waiter,
     index: LogIndex,
     leader: Leadership,
-    proven: bool,
+    is_leader_confirmed: bool,
 ) -> Option<u64> {
     if let Some(Ok(result)) = &mut waiter.outcome
         && !result.builds.is_empty()
@@ -191,7 +191,7 @@ fn respond(
                 clock.sleep_until(clock.now() + BUILD_POLL_INTERVAL).await;
             }
             // A committed transaction is not open.
-            let _ = respond(&clock, waiter, index, leader, proven);
+            let _ = respond(&clock, waiter, index, leader, is_leader_confirmed);
         }));
         return None;
     }
@@ -202,7 +202,8 @@ fn respond(
         !matches!(kind, JobKind::Commit { .. }) || transaction.is_none(),
         "a committed transaction is never requeued"
     );
-    let response = Reply::Response(Box::new(JobResponse { outcome, index, leader, proven, transaction }));
+    let response =
+        Reply::Response(Box::new(JobResponse { outcome, index, leader, is_leader_confirmed, transaction }));
     match reply.send(response) {
         Err(Reply::Response(unread)) => unread.transaction.map(|transaction| transaction.id()),
         _ => None,

@@ -12,7 +12,7 @@ use std::pin::pin;
 use bytes::Bytes;
 use samyama_base::panics::{PanicId, contained_future};
 
-use super::epoch::{Waiter, after_panic};
+use super::epoch::{Waiter, retain_retryable};
 use super::run::Writer;
 use crate::entry::EntryHeader;
 use crate::limits::WRITER_PANICS_MAX;
@@ -37,10 +37,10 @@ impl Writer {
     /// of the panic.
     fn reset_after_panic(&mut self, id: PanicId) {
         tracing::warn!("reopening the writer after {id}: unproposed work will be retried");
-        let sealed = after_panic(self.drop_sealed(), id);
+        let sealed = retain_retryable(self.drop_sealed(), id);
         if let Some(open) = &mut self.core.open {
-            open.waiters = after_panic(std::mem::take(&mut open.waiters), id);
-            open.dependents = after_panic(std::mem::take(&mut open.dependents), id);
+            open.waiters = retain_retryable(std::mem::take(&mut open.waiters), id);
+            open.dependents = retain_retryable(std::mem::take(&mut open.dependents), id);
         }
         self.core.close();
         for job in sealed.into_iter().rev().filter_map(Waiter::into_job) {

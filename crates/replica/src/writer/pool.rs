@@ -14,10 +14,10 @@ impl Core {
         mut job: Job,
         statement: Arc<Statement>,
         transaction: Box<Transaction>,
-        todo: &mut PendingActions,
+        actions: &mut PendingActions,
     ) {
         let Some(open) = &mut self.open else { return self.restore(job, transaction) };
         (job.attempts.is_long, job.attempts.blocked_since) = (true, None);
-        todo.pool.push(PoolRun { job, statement, transaction, context: open.context.clone() });
+        actions.pool.push(PoolRun { job, statement, transaction, context: open.context.clone() });
     }
 }

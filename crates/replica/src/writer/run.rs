@@ -24,7 +24,7 @@ use crate::entry::{EntryHeader, WriterEpoch};
 use crate::host::Host;
 use crate::limits::{
     ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_TARGET, ENTRY_BYTES_TARGET, ENTRY_FLUSH_BYTES, LEADER_WAIT,
-    LIGHT_EFFECTS_MAX, PARTS_IN_FLIGHT_MAX, POOL_WRITES_FREE, THREAD_BYTES, WRITER_TICK,
+    LIGHT_EFFECTS_MAX, PARTS_IN_FLIGHT_MAX, THREAD_BYTES, UNRESERVED_POOL_WRITES, WRITER_TICK,
     WRITER_TURN_STATEMENTS_MAX,
 };
 use crate::state::ReplicaState;
@@ -42,12 +42,12 @@ pub trait ProposalLog: Send + Sync + 'static {
     /// Returns whether this node is or may become the leader.
     fn may_lead(&self) -> bool;
     /// Returns why the log is currently rejecting entries, such as a full disk, or None if it accepts them.
-    fn shortage(&self) -> Option<Arc<str>>;
+    fn disk_full_reason(&self) -> Option<Arc<str>>;
 }
 
 /// The writer's configurable limits.
 #[derive(Clone, Copy, Debug)]
-pub struct Bounds {
+pub struct WriterLimits {
     /// The writer pauses while uncommitted entries total at least this size.
     pub uncommitted_bytes_max: usize,
     /// The minimum id for new nodes and relationships.
@@ -80,7 +80,7 @@ pub struct WriterHandle {
 
 impl WriterHandle {
     /// Starts the writer as a task on the host of `replica`.
-    pub fn start(log: Arc<dyn ProposalLog>, replica: Arc<ReplicaState>, bounds: Bounds) -> Self {
+    pub fn start(log: Arc<dyn ProposalLog>, replica: Arc<ReplicaState>, bounds: WriterLimits) -> Self {
         let (sender, receiver) = mpsc::unbounded_channel();
         let metrics = Arc::new(WriterMetrics::default());
         let host = Arc::clone(replica.host());
@@ -119,9 +119,9 @@ impl WriterHandle {
 
     /// Submits a session's pipelined auto-commit writes. Each takes effect only if its predecessors do, and
     /// gets its result once everything it depends on is applied.
-    pub fn run_in_order(&self, statements: Vec<Arc<Statement>>) -> Receivers {
+    pub fn run_pipelined(&self, statements: Vec<Arc<Statement>>) -> Receivers {
         self.metrics.statements.fetch_add(statements.len() as u64, Ordering::Relaxed);
-        let Some((job, receivers)) = Job::in_order(statements) else { return Receivers::new() };
+        let Some((job, receivers)) = Job::pipeline(statements) else { return Receivers::new() };
         if let Err(mpsc::error::SendError(Message::Job(job))) = self.sender.send(Message::Job(job)) {
             reject(job, Rejection::NotLeader);
         }
@@ -159,7 +159,7 @@ pub(super) struct Writer {
     /// only queue behind them.
     pub(super) sealed: VecDeque<Sealed>,
     pub(super) in_flight: InFlight,
-    pub(super) bounds: Bounds,
+    pub(super) bounds: WriterLimits,
     /// The current or most recent epoch.
     pub(super) last_epoch: Option<WriterEpoch>,
     /// Whether the log may contain an entry of the last epoch.
@@ -186,23 +186,23 @@ impl Writer {
             let next = next.map(|at| self.host.sleep_until(at));
             tokio::select! {
                 biased;
-                Some(arrival) = self.in_flight.arrival(), if !self.in_flight.is_empty() => self.arrived(arrival),
+                Some(arrival) = self.in_flight.arrival(), if !self.in_flight.is_empty() => self.handle_outcome(arrival),
                 changed = self.ready.changed() => {
                     if changed.is_err() {
                         return;
                     }
                 }
                 // Polled before messages so that they cannot starve the tick.
-                () = or_never(tick.as_mut()) => {
+                () = sleep_or_pending(tick.as_mut()) => {
                     self.core.tick(self.host.now());
                     self.time_out_entries();
                     tick = self.needs_ticks().then(|| self.host.sleep_until(self.host.now() + WRITER_TICK));
                 }
                 message = self.receiver.recv() => match message {
-                    Some(message) => self.take(message),
+                    Some(message) => self.handle_message(message),
                     None => return,
                 },
-                () = or_never(next) => self.closed_until = None,
+                () = sleep_or_pending(next) => self.closed_until = None,
             }
             self.follow_leadership();
             self.turn().await;
@@ -218,7 +218,7 @@ impl Writer {
         waits || self.core.has_work() || !self.in_flight.is_empty()
     }
 
-    /// Returns true if statements have run and their entry is held back, so that more statements can join it.
+    /// Returns true if statements have run and their entry is delayed, so that more statements can join it.
     fn is_delaying_entry(&self) -> bool {
         self.sealed.is_empty()
             && self.core.open.as_ref().is_some_and(|open| !open.head.batch_is_empty())
@@ -239,7 +239,7 @@ impl Writer {
         let bytes = self.core.open.as_ref().map_or(0, |open| open.head.batch_bytes());
         match self.in_flight.len() {
             ENTRIES_IN_FLIGHT_MAX.. => false,
-            few if few < ENTRIES_IN_FLIGHT_TARGET => true,
+            count if count < ENTRIES_IN_FLIGHT_TARGET => true,
             _ => bytes >= ENTRY_FLUSH_BYTES || self.host.now() >= self.next_entry_at(),
         }
     }
@@ -252,18 +252,18 @@ impl Writer {
             self.host.yield_now().await;
             self.drain();
         }
-        let mut todo = PendingActions::default();
+        let mut actions = PendingActions::default();
         self.propose_sealed();
         let slice = TimeSlice::start();
         for _ in 0..WRITER_TURN_STATEMENTS_MAX {
-            if slice.is_over() || !self.has_capacity() || !self.core.run_next(&mut todo) {
+            if slice.is_over() || !self.has_capacity() || !self.core.run_next(&mut actions) {
                 break;
             }
             if self.core.open.as_ref().is_some_and(|open| open.head.batch_bytes() >= ENTRY_BYTES_TARGET) {
                 self.propose();
             }
         }
-        self.start_pool_runs(todo);
+        self.start_pool_runs(actions);
         self.start_preparations();
         self.propose();
         self.resolve_dependents();
@@ -288,11 +288,11 @@ impl Writer {
 
     fn drain(&mut self) {
         while let Ok(message) = self.receiver.try_recv() {
-            self.take(message);
+            self.handle_message(message);
         }
     }
 
-    fn take(&mut self, message: Message) {
+    fn handle_message(&mut self, message: Message) {
         match message {
             Message::Job(job) => self.core.push(job),
             Message::Prepared(job) => self.core.resume(job),
@@ -312,12 +312,12 @@ impl Writer {
         }
     }
 
-    fn start_pool_runs(&mut self, todo: PendingActions) {
-        for mut run in todo.pool {
+    fn start_pool_runs(&mut self, actions: PendingActions) {
+        for mut run in actions.pool {
             let Some(sender) = self.pool.upgrade() else { return };
             let memory = run.statement.resources.memory.clone();
             let reserved = memory
-                .filter(|_| Arc::strong_count(&self.pool_threads) > POOL_WRITES_FREE)
+                .filter(|_| Arc::strong_count(&self.pool_threads) > UNRESERVED_POOL_WRITES)
                 .map(|memory| Reservation::new(memory, THREAD_BYTES));
             let thread = match reserved.transpose() {
                 Ok(reservation) => (reservation, Arc::clone(&self.pool_threads)),
@@ -328,7 +328,7 @@ impl Writer {
             };
             self.metrics.pool_runs.fetch_add(1, Ordering::Relaxed);
             let host = Arc::clone(&self.host);
-            self.host.on_pool(Box::new(move || {
+            self.host.spawn_blocking(Box::new(move || {
                 let result = run.transaction.run(&*host, &run.statement, RunOn::Pool, &run.context);
                 drop(thread);
                 drop(sender.send(Message::PoolDone(Box::new(run), result)));
@@ -341,7 +341,7 @@ impl Writer {
             let Some(sender) = self.pool.upgrade() else { return };
             let entries_max = self.bounds.locks.read_set_entries_max;
             (job.queued_since, job.attempts.blocked_since) = (None, None);
-            self.host.on_pool(Box::new(move || {
+            self.host.spawn_blocking(Box::new(move || {
                 job.prepare(entries_max);
                 drop(sender.send(Message::Prepared(job)));
             }));
@@ -355,7 +355,7 @@ impl Writer {
         }
         let Some(open) = &mut self.core.open else { return };
         if !open.head.batch_is_empty() {
-            failpoints::pass(Failpoint::Writer);
+            failpoints::hit(Failpoint::Writer);
         }
         let Some((header, payloads)) = open.head.seal() else { return };
         let mut waiters = std::mem::take(&mut open.waiters);
@@ -387,7 +387,7 @@ impl Writer {
             self.metrics.entries.fetch_add(1, Ordering::Relaxed);
             self.metrics.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
             let proposal = self.log.propose(payload);
-            failpoints::pass(Failpoint::WriterProposed);
+            failpoints::hit(Failpoint::WriterProposed);
             self.in_flight.push(header, bytes, waiters, proposal, self.host.now());
         }
     }
@@ -434,15 +434,15 @@ impl Writer {
     /// retry on the next leader.
     fn reject_queued(&mut self) {
         let may_lead = self.log.may_lead();
-        let shortage = self.log.shortage();
+        let disk_full_reason = self.log.disk_full_reason();
         let now = self.host.now();
         for mut job in std::mem::take(&mut self.core.queue) {
-            let since = *job.waits_since.get_or_insert(now);
+            let since = *job.waiting_since.get_or_insert(now);
             if may_lead && now.duration_since(since) < LEADER_WAIT {
                 self.core.queue.push_back(job);
                 continue;
             }
-            match &shortage {
+            match &disk_full_reason {
                 Some(reason) if may_lead => reject(job, Rejection::NoSpace(Arc::clone(reason))),
                 _ => reject(job, Rejection::NotLeader),
             }
@@ -486,7 +486,7 @@ impl Writer {
 }
 
 /// Waits until the sleep ends, or forever if there is none.
-async fn or_never(sleep: Option<impl Future<Output = ()>>) {
+async fn sleep_or_pending(sleep: Option<impl Future<Output = ()>>) {
     match sleep {
         Some(sleep) => sleep.await,
         None => std::future::pending().await,

@@ -94,7 +94,7 @@ impl OpenEpoch {
 
 impl Core {
     /// Runs a statement of an explicit transaction.
-    pub(super) fn step(&mut self, mut job: Job, todo: &mut PendingActions) {
+    pub(super) fn step(&mut self, mut job: Job, actions: &mut PendingActions) {
         let Some(open) = &mut self.open else { return self.requeue(job) };
         let JobKind::Step { statement, transaction } = &mut job.kind else { return };
         let statement = Arc::clone(statement);
@@ -122,19 +122,19 @@ impl Core {
         match open.choose_snapshot(&mut transaction, &statement, job.attempts.reruns > 0) {
             SnapshotState::Ready => {}
             SnapshotState::NeedsCheckpoint => {
-                job.keep(transaction);
+                job.set_transaction(transaction);
                 return self.preparing.push(job);
             }
             SnapshotState::Invalid(cause) => return self.abort(job, &transaction, &cause),
         }
         if job.attempts.is_long || transaction.needs_pool() || has_many_rows(&statement) {
-            return self.move_to_pool(job, statement, transaction, todo);
+            return self.move_to_pool(job, statement, transaction, actions);
         }
         let run_on = RunOn::SharedThreadUntil(self.host.budget());
         match transaction.run(&*self.host, &statement, run_on, &open.context) {
             Err(failed) if engine::is_budget_spent(&failed.error) => {
                 transaction.discard_draft();
-                self.move_to_pool(job, statement, transaction, todo);
+                self.move_to_pool(job, statement, transaction, actions);
             }
             result => self.finish(job, transaction, result.map_err(|failed| failed.error)),
         }
@@ -142,7 +142,7 @@ impl Core {
 
     /// Puts a job back into the queue, because the writer has closed.
     pub(super) fn restore(&mut self, mut job: Job, transaction: Box<Transaction>) {
-        job.put_back(transaction);
+        job.return_transaction(transaction);
         self.requeue(job);
     }
 
@@ -201,10 +201,10 @@ impl Core {
             return self.abort(job, &transaction, &cause);
         }
         if let Err(cause) = open.validate(&transaction, &result.reads, &result.effects) {
-            return self.rerun_after(&cause, job, transaction, &result);
+            return self.rerun_on_conflict(&cause, job, transaction, &result);
         }
         if open.has_token_collision(&transaction) {
-            open.commit_names(&result.effects, &statement.origin_with(&result.metadata));
+            open.commit_renumbered_tokens(&result.effects, &statement.origin_with(&result.metadata));
             return self.rerun(job, transaction);
         }
         let earlier_reads = (!transaction.is_writing).then_some(&transaction.reads);
@@ -218,7 +218,7 @@ impl Core {
         if self.reserve_queue_position(&mut job, &mut result, changes, &wait) && job.attempts.is_long {
             job.attempts.suspended = Some((transaction, Box::new(result)));
         } else {
-            job.put_back(transaction);
+            job.return_transaction(transaction);
         }
         self.wait(job, wait);
     }
@@ -262,7 +262,7 @@ impl Core {
         transaction.authorizations.dedup_by(|a, b| Arc::ptr_eq(a, b));
         transaction.results_returned += 1;
         if transaction.client_key.is_some() {
-            transaction.takes_key |= statement.takes_key;
+            transaction.claims_key |= statement.claims_key;
             stored_results::record(
                 statement.digest,
                 statement.replay_scope(),

@@ -15,7 +15,7 @@ use samyama_graph::{ApplyError, Draft, Effect, SchemaBuild, View};
 
 use super::checkpoint::Checkpoints;
 use super::history::Effects;
-use crate::engine::contained::error_unchanged;
+use crate::engine::contained::panic_error;
 use crate::engine::{self, Failed, RunOn, Statement, TransactionListing, WriteContext, WriteResult};
 use crate::history::record::Origin;
 use crate::host::Host;
@@ -120,7 +120,7 @@ pub struct Transaction {
     /// dropping it afterward measures the freed memory.
     pub(super) last_view: Option<View>,
     /// Whether its idempotency key is recorded even if it changes nothing.
-    pub(super) takes_key: bool,
+    pub(super) claims_key: bool,
     /// The origin of its first write, plus metadata added by its statements.
     pub(super) origin: Origin,
 }
@@ -164,7 +164,7 @@ impl Transaction {
             changes_bytes: 0,
             draft_bytes: 0,
             last_view: None,
-            takes_key: false,
+            claims_key: false,
             origin: Origin::default(),
         }
     }
@@ -261,12 +261,12 @@ impl Transaction {
         run_on: RunOn,
         context: &WriteContext,
     ) -> Result<WriteResult, Failed> {
-        let began = host.now();
+        let started = host.now();
         self.memory.clone_from(&statement.resources.memory);
         self.rebuild(&[]).map_err(|error| Failed { error, dirty: true })?;
         self.interrupts = Some((statement.cancel.clone(), statement.deadline));
         let result = engine::run_write(host, statement, &mut self.draft, run_on, context);
-        self.run_time += host.now() - began;
+        self.run_time += host.now() - started;
         let (mut result, entries_max) = (result?, context.read_set_entries_max);
         if result.effects.iter().any(Effect::changes_schema) {
             self.estimated_at_bytes.get_or_insert(self.before.size_bytes());
@@ -292,7 +292,7 @@ impl Transaction {
         let (applied, bytes) = measured(|| panics::contained(apply_all));
         (self.effects, self.needs_memory_check) = (effects, false);
         self.draft_bytes = bytes;
-        applied.unwrap_or_else(|id| Err(error_unchanged(id)))
+        applied.unwrap_or_else(|id| Err(panic_error(id)))
     }
 
     /// Applies an effect to a newer snapshot, where it may need more memory in indexes than was checked.

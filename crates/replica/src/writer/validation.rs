@@ -110,7 +110,7 @@ impl OpenEpoch {
         transaction.changes_tested > TESTS_PER_EFFECT * transaction.effects.len()
     }
 
-    /// Moves the snapshot to the head if the transaction cannot tell the difference, and pins it otherwise.
+    /// Moves the snapshot to the head if the transaction's reads are unchanged, and pins it otherwise.
     fn advance(&self, transaction: &mut Transaction) {
         if transaction.base() != self.head.number() {
             let valid = self
@@ -139,8 +139,9 @@ impl OpenEpoch {
         transaction.draft.token_counts() != known && self.head.draft().token_counts() != known
     }
 
-    /// Commits the names that these effects create, with new ids, so that the next run of their statement cannot collide.
-    pub(super) fn commit_names(&mut self, effects: &[Effect], origin: &Origin) {
+    /// Commits the tokens that these effects create, with new ids, so that the next run of their statement
+    /// cannot collide.
+    pub(super) fn commit_renumbered_tokens(&mut self, effects: &[Effect], origin: &Origin) {
         let head = self.head.draft();
         let (mut labels, mut types, mut keys) = head.token_counts();
         let renumber = |effect: &Effect| {

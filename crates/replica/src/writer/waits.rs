@@ -27,7 +27,7 @@ impl Core {
         let Some(open) = &mut self.open else { return self.requeue(job) };
         let (id, now) = (job.id, self.host.now());
         job.attempts.blocked_since.get_or_insert(now);
-        job.attempts.wanted = if let WaitCause::Key(key) = wait.cause { Some(key) } else { None };
+        job.attempts.awaited_key = if let WaitCause::Key(key) = wait.cause { Some(key) } else { None };
         open.locks.park(wait, job);
         let cycle = open.locks.cycle(id);
         // Prefer cancelling an optional wait. Otherwise the victim is the transaction with the least work to
@@ -113,7 +113,7 @@ impl Core {
     }
 
     /// Reruns a statement whose own reads failed validation.
-    pub(super) fn rerun_after(
+    pub(super) fn rerun_on_conflict(
         &mut self,
         cause: &Invalidation,
         mut job: Job,
@@ -141,7 +141,7 @@ impl Core {
             return self.abort_job(job, Rejection::Outdated(reason));
         }
         self.metrics.reruns.fetch_add(1, Ordering::Relaxed);
-        job.put_back(transaction);
+        job.return_transaction(transaction);
         self.woken.push_back(job);
     }
 

@@ -83,7 +83,7 @@ fn rebuild(handlers: &Handlers, name: &str) -> Response<Full<Bytes>> {
     let group =
         match handlers.node_context.catalog().databases.get(name).filter(|record| !record.is_composite()) {
             _ if name == SYSTEM => GroupId::SYSTEM,
-            Some(record) if !record.wanted.is_stopped => record.group,
+            Some(record) if !record.desired.is_stopped => record.group,
             Some(_) => {
                 return error_response(StatusCode::BAD_REQUEST, "it is stopped: START DATABASE first", None);
             }

@@ -116,7 +116,7 @@ async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, E
     let catalog = node_context.catalog();
     let record = catalog
         .standard_databases()
-        .find(|record| *bookmark_prefix(&record.wanted.name, record.group) == *named);
+        .find(|record| *bookmark_prefix(&record.desired.name, record.group) == *named);
     let record = record.ok_or_else(|| error_response(StatusCode::GONE, "there is no such database", None))?;
     let bytes_max = node_context.memory.headroom().max(0).cast_unsigned() / DOWNLOADS_MAX as u64;
     let copy = match node_context.replicas() {
@@ -134,7 +134,7 @@ async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<
     if let Some(reason) = node_context.replicas().and_then(|replicas| replicas.quarantined(database.group)) {
         return Err(unavailable(&format!("its replica is quarantined, because {reason}")));
     }
-    if published.is_closed || published.index < published.needed_for(index) {
+    if published.is_closed || published.index < published.readable_index(index) {
         return Err(unavailable("its replica is being closed, or is catching up"));
     }
     let position = database.replica.history.lock().position(published.view.transaction_number());

@@ -100,7 +100,7 @@ pub async fn respond(
             )
         }
         ChangeError::Rejected(_) => error_response(StatusCode::BAD_REQUEST, &reason, None),
-        ChangeError::NotNow(_) | ChangeError::Fatal(_) => {
+        ChangeError::Retryable(_) | ChangeError::Fatal(_) => {
             error_response(StatusCode::SERVICE_UNAVAILABLE, &reason, None)
         }
         ChangeError::Unknown(_) => error_response(StatusCode::GATEWAY_TIMEOUT, &reason, None),

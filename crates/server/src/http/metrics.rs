@@ -152,7 +152,7 @@ fn raft(page: &mut MetricsPage<'_>, handlers: &Handlers) {
         .and_then(|data| data.open_directory("log").ok());
     page.value("log_disk_bytes", log.as_ref().and_then(os_usage::directory_bytes));
     page.value("log_sync_pending_ms", page.databases.first().map_or(0, |of| of.status.sync_pending_ms));
-    page.each("log_has_space", |of| u64::from(of.status.shortage.is_none()));
+    page.each("log_has_space", |of| u64::from(of.status.disk_full_reason.is_none()));
 }
 
 /// Writes a value for every database in the catalog, because a quarantined one is not open and has no other
@@ -161,7 +161,7 @@ fn quarantine(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     let (system, catalog) = (handlers.node_context.system(), handlers.node_context.catalog());
     let all = catalog
         .standard_databases()
-        .map(|record| (&record.wanted.name, record.group))
+        .map(|record| (&record.desired.name, record.group))
         .chain([(&system.name, system.group)]);
     let values =
         all.map(|(name, group)| (&**name, u64::from(handlers.node_context.quarantined(group).is_some())));

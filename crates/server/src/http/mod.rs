@@ -230,7 +230,7 @@ async fn serve_requests(
         let http_state = Arc::clone(http_state);
         async move {
             let handler = pin!(async {
-                failpoints::pass(Failpoint::Http);
+                failpoints::hit(Failpoint::Http);
                 respond(&http_state, request, client).await
             });
             // Unwind-safe because handlers are stateless.

@@ -25,7 +25,7 @@ pub fn page(handlers: &Handlers) -> String {
         "id": status.id,
         "cluster_id": status.cluster_id,
         // Why this node is rejecting writes. It still serves reads.
-        "disk_full_reason": status.shortage,
+        "disk_full_reason": status.disk_full_reason,
         "memory_is_full": handlers.node_context.memory.is_full(),
         "sync_pending_ms": status.sync_pending_ms,
         "fatal": lifecycle.failure().map(|reason| reason.to_string()).or_else(|| status.fatal.clone()),
@@ -97,17 +97,17 @@ fn listed(handlers: &Handlers) -> Vec<Value> {
     let Some(replicas) = handlers.node_context.replicas() else { return Vec::new() };
     let open = replicas.members();
     let describe = |record: &Arc<DatabaseRecord>| {
-        let (group, wanted) = (record.group, &record.wanted);
+        let (group, wanted) = (record.group, &record.desired);
         json!({
             "name": &*wanted.name,
             "group": group.0,
-            "is_stopped": record.wanted.is_stopped,
+            "is_stopped": record.desired.is_stopped,
             "primaries": wanted.primaries,
             "secondaries": wanted.secondaries,
             "preferred_leader": wanted.leader,
             "state": replicas.state(group).as_ref().map(ReplicaStatus::name),
             "quarantined": replicas.quarantined(group).as_deref(),
-            "is_empty": open.iter().any(|member| member.group() == group && member.log().ends().1.is_none()),
+            "is_empty": open.iter().any(|member| member.group() == group && member.log().bounds().1.is_none()),
         })
     };
     handlers.node_context.catalog().standard_databases().map(describe).collect()

@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use samyama_base::watch;
 use samyama_config::Config;
-use samyama_raft::replicas::{ReplicaHost, Wanted, WantedGroup};
+use samyama_raft::replicas::{DesiredGroup, DesiredState, ReplicaHost};
 use samyama_raft::{GroupId, Member, RaftStatus, StateMachine, Tokio};
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog};
 use samyama_replica::consensus::Consensus;
@@ -49,13 +49,16 @@ impl DatabaseHost {
 }
 
 impl ReplicaHost<Tokio> for DatabaseHost {
-    fn wanted(&self, _: &RaftStatus) -> Wanted {
+    fn desired(&self, _: &RaftStatus) -> DesiredState {
         let (catalog, node_context) = (self.catalog.load(), self.node_context.upgrade());
         let wanted = |record: &Arc<DatabaseRecord>| {
             let has_seed = node_context.as_ref().is_some_and(|node| node.seeds.contains(&record.seed));
-            (record.group, WantedGroup { has_seed, ..record.wanted.clone() })
+            (record.group, DesiredGroup { has_seed, ..record.desired.clone() })
         };
-        Wanted { groups: catalog.standard_databases().map(wanted).collect(), last_group: catalog.last_group }
+        DesiredState {
+            groups: catalog.standard_databases().map(wanted).collect(),
+            last_group: catalog.last_group,
+        }
     }
 
     fn changes(&self) -> watch::Receiver<u128> {

@@ -24,11 +24,11 @@ pub(super) fn open(
     replica: Arc<ReplicaState>,
 ) {
     // The writer reads the catalog itself, so that no write after an acknowledged ALTER DATABASE has the old mode.
-    let (catalog, name) = (Arc::clone(node_context.shared_catalog()), Arc::clone(&record.wanted.name));
-    replica.follow_capture_mode(move || {
+    let (catalog, name) = (Arc::clone(node_context.shared_catalog()), Arc::clone(&record.desired.name));
+    replica.set_capture_mode_source(move || {
         catalog.load().databases.get(&name).map(|now| now.capture_mode).unwrap_or_default()
     });
-    let id = DatabaseId { name: &record.wanted.name, group: record.group, uuid: Arc::clone(&record.uuid) };
+    let id = DatabaseId { name: &record.desired.name, group: record.group, uuid: Arc::clone(&record.uuid) };
     let database =
         Database::new(id, consensus, replica, node_context.planner.clone(), config, &node_context.memory);
     database.replica.set_read_only(record.is_read_only);
@@ -87,7 +87,7 @@ fn open_new(node_context: &Arc<NodeContext>, config: &Config, catalog: &SystemCa
     let served = node_context.databases();
     let has_logs = matches!(node_context.system().raft, Consensus::Raft(_));
     for (name, record) in catalog.databases.iter().filter(|(_, record)| record.is_composite() || !has_logs) {
-        if record.wanted.is_stopped || served.iter().any(|database| database.is(record)) {
+        if record.desired.is_stopped || served.iter().any(|database| database.is(record)) {
             continue;
         }
         let replica = replica(config, &node_context.memory);
@@ -99,7 +99,7 @@ fn open_new(node_context: &Arc<NodeContext>, config: &Config, catalog: &SystemCa
                 .load()
                 .databases
                 .get(&key)
-                .is_some_and(|current| current.group == group && !current.wanted.is_stopped)
+                .is_some_and(|current| current.group == group && !current.desired.is_stopped)
         };
         let in_memory = InMemoryLog::new(
             config.node.id,

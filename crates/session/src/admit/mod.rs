@@ -22,7 +22,7 @@ use samyama_exec::plan::Administration;
 use samyama_exec::{Parameters, Plan, PlanKind, PlanMode, SecurityContext};
 use samyama_graph::Map;
 use samyama_replica::catalog::SYSTEM;
-use samyama_replica::keys::owned_key;
+use samyama_replica::keys::user_scoped_key;
 
 use self::client::ClientContext;
 use self::options::TransactionSettings;
@@ -334,9 +334,9 @@ impl Admitted {
     }
 
     /// Returns the user-scoped idempotency key, as stored in the log.
-    pub(crate) fn owned_key(&self) -> Option<Arc<str>> {
+    pub(crate) fn user_scoped_key(&self) -> Option<Arc<str>> {
         let key = self.settings.client_key.as_ref()?;
-        Some(owned_key(self.security.user_id.as_deref(), key))
+        Some(user_scoped_key(self.security.user_id.as_deref(), key))
     }
 
     /// Replaces the query and parameters with redacted versions.

@@ -104,7 +104,7 @@ impl TransactionSettings {
         let (point, age) = match self.level {
             ReadLevel::Linearizable => (self.database.read_index_since(since)?.0, None),
             ReadLevel::Lease => {
-                let leased = self.database.raft.leased_index();
+                let leased = self.database.raft.lease_read_index();
                 (leased.or_else(|| Some(self.database.read_index_since(since)?.0))?, None)
             }
             ReadLevel::Bounded => {

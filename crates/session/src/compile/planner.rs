@@ -20,7 +20,7 @@ use samyama_api::{codes, gql};
 use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics;
 use samyama_exec::{CancelFlag, ErrorKind, ExecError, Plan};
-use samyama_replica::engine::contained::unchanged_message;
+use samyama_replica::engine::contained::panic_message;
 use tokio::sync::oneshot;
 
 use super::frontend::{CompileError, CompileRequest, Frontend};
@@ -270,10 +270,10 @@ impl SharedPlanner {
         while let Some(job) = self.take(is_quick) {
             // Unwind-safe because the front end has no cross-query state that could be left inconsistent.
             let compiled = panics::contained(|| {
-                failpoints::pass(Failpoint::Planner);
+                failpoints::hit(Failpoint::Planner);
                 decoded(self.compile(&job, is_quick), &job.request)
             });
-            let compiled = compiled.unwrap_or_else(|id| Err(CompileError::internal(unchanged_message(id))));
+            let compiled = compiled.unwrap_or_else(|id| Err(CompileError::internal(panic_message(id))));
             let is_interrupted = self.end(job.number);
             if compiled.is_err() && is_interrupted && !job.ticket.abandoned.is_raised() {
                 self.compile_slowly(job);
@@ -402,7 +402,7 @@ fn decoded(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) ->
         return Err(CompileError::from_limit_error(&ExecError::memory_limit(reason)));
     }
     let _reserved = reserve(request.memory.payer.as_ref(), bytes.len() * PLAN_BYTES_PER_BYTE)?;
-    failpoints::pass(Failpoint::Plan);
+    failpoints::hit(Failpoint::Plan);
     match Plan::decode(&bytes) {
         Ok(plan) => Ok(Compiled { plan: Arc::new(plan), document: bytes.into() }),
         // The query exceeded a plan limit such as depth, which is not an internal error.

@@ -19,7 +19,7 @@ use samyama_replica::host::Boxed;
 use samyama_replica::read_index::ReadIndexBatcher;
 use samyama_replica::state::{Published, ReplicaState};
 use samyama_replica::submit::key_allocator::KeyAllocator;
-use samyama_replica::writer::{Bounds, JobResponse, LockSettings, ProposalLog, WriterHandle};
+use samyama_replica::writer::{JobResponse, LockSettings, ProposalLog, WriterHandle, WriterLimits};
 
 use self::archived::Archived;
 use self::historical_graphs::HistoricalGraphs;
@@ -87,7 +87,7 @@ impl Database {
             composite,
         );
         let timeout = |ms| (ms > 0).then(|| Duration::from_millis(ms));
-        let bounds = Bounds {
+        let bounds = WriterLimits {
             locks: LockSettings {
                 lock_timeout: timeout(config.limits.lock_timeout_ms),
                 idle_in_transaction_timeout: timeout(config.limits.idle_in_transaction_timeout_ms),
@@ -151,7 +151,7 @@ impl Database {
         }
         let newest = self.replica.with_published(|published| published.index);
         // A non-voter may have applied more than this node.
-        (newest >= self.raft.committed_elsewhere()).then_some(newest)
+        (newest >= self.raft.commit_index_sent()).then_some(newest)
     }
 
     /// Returns a locally applied log index that covers every write acknowledged before this call. Waits a
@@ -175,9 +175,9 @@ impl Database {
     /// Returns the log index at which the writer's result is valid, or None if this node may have been deposed before the job ran.
     pub async fn confirm(
         &self,
-        &JobResponse { proven, index, leader, .. }: &JobResponse,
+        &JobResponse { is_leader_confirmed, index, leader, .. }: &JobResponse,
     ) -> Result<Option<LogIndex>, ReadError> {
-        if proven {
+        if is_leader_confirmed {
             return Ok(Some(index));
         }
         let index = self.read_index().await?;

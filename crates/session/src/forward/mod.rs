@@ -95,7 +95,7 @@ impl Forwarder {
         mut leader: watch::Receiver<Option<MemberId>>,
         memory: &Arc<TenantMemory>,
     ) -> Result<ForwardConnection, ForwardError> {
-        failpoints::pass(Failpoint::Forward);
+        failpoints::hit(Failpoint::Forward);
         let version = Version::new(info.version.0, info.version.1);
         let (principal, utc_datetimes) = (principal.clone(), info.utc_datetimes);
         let key = PoolKey { node, principal, version, utc_datetimes };

@@ -181,7 +181,7 @@ fn unknown(message: String) -> ExecError {
 
 pub fn gone(what: String) -> ExecError {
     let message = format!("{what} Use `samyama restore --until` for point-in-time recovery from an archive.");
-    ExecError::database_error(codes::HISTORY_NOT_KEPT, gql::HISTORY_NOT_RETAINED, message)
+    ExecError::database_error(codes::HISTORY_NOT_RETAINED, gql::HISTORY_NOT_RETAINED, message)
 }
 
 pub fn not_kept(history: &History) -> ExecError {

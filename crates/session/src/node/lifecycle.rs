@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use samyama_base::panics::{EndNode, Fatal};
+use samyama_base::panics::{Fatal, FatalHandler};
 use tokio::sync::watch;
 
 /// The lifecycle state, observed by `Node::wait`, HTTP handlers and sessions.
@@ -62,7 +62,7 @@ impl Lifecycle {
     }
 
     /// Returns the callback that stops the node after an uncaught panic.
-    pub fn end_node(self: &Arc<Self>) -> EndNode {
+    pub fn end_node(self: &Arc<Self>) -> FatalHandler {
         let lifecycle = Arc::clone(self);
         Arc::new(move |reason| lifecycle.end(Err(reason)))
     }

@@ -129,7 +129,7 @@ impl NodeContext {
                 query_timeout: (timeout_ms > 0).then(|| Duration::from_millis(timeout_ms)),
                 query_memory_bytes_max: config.limits.query_memory_bytes_max,
                 own_address: OwnAddress::new(config),
-                listed: config.listed.clone(),
+                listed: config.flat_settings.clone(),
                 edition: config.procedures.edition.clone(),
                 data_directory: raft.as_ref().and_then(RaftProcess::directory),
             },

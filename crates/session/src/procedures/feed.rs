@@ -151,7 +151,7 @@ impl RowCursor for Feed {
                     history.segment_with(self.next).ok_or_else(|| scan_failure(&history))?
                 }
             };
-            let segment = segment.without(|record| record.position.number < self.next);
+            let segment = segment.skip_while(|record| record.position.number < self.next);
             for record in segment.records() {
                 if self.next > self.last || !self.read(&record, &mut found, context)? {
                     break;

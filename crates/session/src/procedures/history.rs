@@ -167,8 +167,9 @@ fn changes_of(
     }
     let history = &state.database.replica.history;
     let segment = history.lock().segment_with(wanted);
-    let segment =
-        segment.ok_or_else(|| not_kept(&history.lock()))?.without(|record| record.position.number < wanted);
+    let segment = segment
+        .ok_or_else(|| not_kept(&history.lock()))?
+        .skip_while(|record| record.position.number < wanted);
     let too_large =
         || gone(format!("Transaction {wanted} was too large for the history to retain its changes."));
     let record = segment.records().next().ok_or_else(too_large)?;

@@ -178,7 +178,7 @@ fn node(node_context: &NodeContext) -> Row {
         ("version", env!("CARGO_PKG_VERSION").into()),
         ("startedMillis", number(started)),
         ("status", state.into()),
-        ("problem", sentence(failure.or(status.shortage).or_else(|| node_context.not_a_member()))),
+        ("problem", sentence(failure.or(status.disk_full_reason).or_else(|| node_context.not_a_member()))),
         ("change", sentence(status.change)),
         ("memoryUsed", number(memory.used_bytes)),
         ("memoryLimit", number(memory.bytes_max)),
@@ -221,10 +221,10 @@ fn elections(database: &Arc<Database>) -> Vec<Row> {
     let now_ms = (now_ns() / 1_000_000) as i64;
     let elections = database.raft.elections().into_iter().map(|election| {
         let reason = election.reason.map(|reason| match reason {
-            Reason::First => "first election",
-            Reason::ProcessEnded => "leader process exited",
-            Reason::Silence => "leader timed out",
-            Reason::HandedOver => "leadership transfer",
+            Reason::Initial => "first election",
+            Reason::LeaderExited => "leader process exited",
+            Reason::LeaderTimeout => "leader timed out",
+            Reason::Transfer => "leadership transfer",
         });
         vec![
             ("database", Value::String(Arc::clone(&database.name))),

@@ -141,10 +141,10 @@ fn members(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContex
 fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
     let node_context = &session.node_context;
     let reports =
-        node_context.replicas().map(|all| node_context.block_on(all.ask_for_reports())).transpose()?;
+        node_context.replicas().map(|all| node_context.block_on(all.fetch_reports())).transpose()?;
     let (system, catalog, mut found) = (node_context.system(), node_context.catalog(), Vec::new());
     let others = catalog.standard_databases().map(|record| {
-        (&record.wanted.name, &record.uuid, record.group, located(node_context, record, reports.as_deref()))
+        (&record.desired.name, &record.uuid, record.group, located(node_context, record, reports.as_deref()))
     });
     for (name, uuid, group, status) in
         others.chain([(&system.name, &system.uuid, system.group, system.raft.status())])
@@ -179,7 +179,7 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
 fn located(node_context: &NodeContext, record: &DatabaseRecord, reports: Option<&Reports>) -> RaftStatus {
     let cluster = node_context.system().raft.status();
     let leader = reports.map_or(Some(cluster.id), |reports| Some(reports.leader(record.group)?.0));
-    match node_context.database(&record.wanted.name) {
+    match node_context.database(&record.desired.name) {
         // The leader knows the followers' lag. Without a leader, a replica is more informative than the
         // desired placement.
         DatabaseLookup::Open(database) if leader.is_none_or(|leader| leader == cluster.id) => {

@@ -420,8 +420,11 @@ impl ClientSession {
     ) -> Result<Option<BatchOutcome>, Failure> {
         let confirming = pending.admitted.settings.database.confirm(&response);
         // An interrupt must not hide a batch that has committed.
-        let confirmed =
-            if response.proven { confirming.await } else { self.client.interrupt.guard(confirming).await? };
+        let confirmed = if response.is_leader_confirmed {
+            confirming.await
+        } else {
+            self.client.interrupt.guard(confirming).await?
+        };
         let Some(index) = confirmed.map_err(|error| from_read_error(&error))? else { return Ok(None) };
         let JobResponse { outcome, leader, .. } = response;
         Ok(Some(match outcome {

@@ -114,7 +114,7 @@ impl Session for ContainedSession {
         let may_commit = self.0.may_commit();
         let done = {
             let pulling = pin!(async {
-                failpoints::pass(Failpoint::Session);
+                failpoints::hit(Failpoint::Session);
                 self.0.pull(qid, n, discard, records).await
             });
             contained_future(pulling).await
@@ -126,12 +126,12 @@ impl Session for ContainedSession {
         self.0.announce(pipeline);
     }
 
-    fn looks_ahead(&self) -> bool {
-        self.0.looks_ahead()
+    fn supports_lookahead(&self) -> bool {
+        self.0.supports_lookahead()
     }
 
-    fn owes_outcome(&self) -> bool {
-        self.0.owes_outcome()
+    fn has_pending_outcome(&self) -> bool {
+        self.0.has_pending_outcome()
     }
 
     fn delivery_failure(&self, cause: Failure) -> Failure {
@@ -148,8 +148,8 @@ impl Session for ContainedSession {
         self.outcome(done, false)
     }
 
-    async fn rest(&mut self) -> Infallible {
-        let rested = contained_future(pin!(self.0.rest())).await;
+    async fn wait_while_idle(&mut self) -> Infallible {
+        let rested = contained_future(pin!(self.0.wait_while_idle())).await;
         if rested.is_err() {
             self.0.drop_all();
         }

@@ -123,14 +123,16 @@ impl ClientSession {
         key: ForwardKey,
     ) -> Option<Resolution> {
         let mut forward = self.open_forward(node, database).await.ok()?;
-        let forwarding = ForwardMetadata { key, is_retry: false, resolves: true };
+        let forwarding = ForwardMetadata { key, is_retry: false, resolve_only: true };
         forward.begin(&TransactionOptions::default()).ok()?;
         match forward.commit(forwarding).await {
             Ok(index) => {
                 self.forwarder.release(forward);
                 Some(Resolution::Applied(index))
             }
-            Err(ForwardError::Remote(failure)) if failure.code == codes::OUTDATED => Some(Resolution::Never),
+            Err(ForwardError::Remote(failure)) if failure.code == codes::OUTDATED => {
+                Some(Resolution::NotApplied)
+            }
             Err(ForwardError::Remote(failure)) if failure.code == codes::KEY_OUTDATED => {
                 Some(Resolution::Unknown)
             }

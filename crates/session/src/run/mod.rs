@@ -234,11 +234,11 @@ impl Session for ClientSession {
 
     /// Returns false unless the next statement is a write, because only writes are batched with their
     /// successors.
-    fn looks_ahead(&self) -> bool {
+    fn supports_lookahead(&self) -> bool {
         self.admitted().is_none_or(|admitted| admitted.execution() == Execution::Write)
     }
 
-    fn owes_outcome(&self) -> bool {
+    fn has_pending_outcome(&self) -> bool {
         let has_started = |result: &ResultState| match result {
             ResultState::Pending(pending) => pending.submitted.is_some(),
             ResultState::Running(running) => !running.read,
@@ -309,7 +309,7 @@ impl Session for ClientSession {
         self.client.interrupt.clear();
     }
 
-    async fn rest(&mut self) -> Infallible {
+    async fn wait_while_idle(&mut self) -> Infallible {
         self.end_when_due().await
     }
 

@@ -16,7 +16,7 @@ use futures_util::FutureExt;
 use samyama_api::{Failure, PipelinedStatement, TransactionOptions};
 use samyama_base::clock::now_ns;
 use samyama_graph::Map;
-use samyama_replica::limits::WRITE_ROWS_BYTES_FREE;
+use samyama_replica::limits::UNRESERVED_ROWS_BYTES;
 use samyama_replica::writer::{Rejection, Reply};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -107,7 +107,7 @@ impl ClientSession {
             self.pipeline.charge = None;
             self.pipeline.charge = database
                 .memory
-                .try_charge((followers.len() + self.pipeline.announced.len()) * WRITE_ROWS_BYTES_FREE);
+                .try_charge((followers.len() + self.pipeline.announced.len()) * UNRESERVED_ROWS_BYTES);
         }
         // No statement may overtake those whose replies are still unconsumed.
         while self.pipeline.submitted.is_empty()
@@ -123,7 +123,7 @@ impl ClientSession {
         let successors =
             followers.iter().map(|(admitted, _)| self.statement_of(admitted, cancel.clone(), now));
         let statements = std::iter::once(first).chain(successors).map(Arc::new).collect();
-        let mut replies = database.writer.run_in_order(statements);
+        let mut replies = database.writer.run_pipelined(statements);
         let own = replies.pop_front();
         for ((admitted, options), reply) in followers.into_iter().zip(replies) {
             self.pipeline.submitted.push_back(Submitted { admitted, options, reply });

@@ -68,7 +68,7 @@ impl ClientSession {
             if published.is_closed { Err(closed(&database.name)) } else { Ok((published, position)) }
         };
         let published = database.published();
-        let requested = published.needed_for(requested);
+        let requested = published.readable_index(requested);
         if published.index >= requested {
             return with_position(published);
         }
@@ -160,7 +160,8 @@ impl ClientSession {
             admitted.settings.known_read_index(since).filter(|_| admitted.settings.history.is_none())?;
         database.replica.with_published(|published| {
             let has_new_schema = published.view.schema_fingerprint() != admitted.schema_fingerprint;
-            if published.index < published.needed_for(requested) || published.is_closed || has_new_schema {
+            if published.index < published.readable_index(requested) || published.is_closed || has_new_schema
+            {
                 return None;
             }
             if statement.security.user.is_some() {

@@ -96,7 +96,7 @@ pub enum ResultState {
 
 impl Pending {
     pub fn new(admitted: Admitted, options: Option<TransactionOptions>, started: Instant) -> Self {
-        let submission = Submission::once(admitted.settings.deadline);
+        let submission = Submission::auto_commit(admitted.settings.deadline);
         Self { admitted, options, started, submitted: None, submission, seen: RecordDigest::default() }
     }
 
@@ -245,7 +245,7 @@ impl ClientSession {
         // The statement was forwarded to another member before this node became leader.
         if let Some(forwarding) = pending.submission.retry_metadata() {
             statement.keys.forward = Some(forwarding.key);
-            statement.takes_key |= forwarding.is_retry;
+            statement.claims_key |= forwarding.is_retry;
         }
         statement
     }
@@ -259,11 +259,11 @@ impl ClientSession {
     ) -> Statement {
         let Admitted { prepared, parameters, settings, security, .. } = admitted;
         let inherited_ns = settings.is_part.then(|| GraphQuery::clocks_ns(parameters)).flatten();
-        let client = admitted.owned_key();
+        let client = admitted.user_scoped_key();
         let digest = if client.is_some() { digest(admitted) } else { 0 };
         Statement {
             // A read-only user needs no key and must not be able to fill the key table.
-            takes_key: (client.is_some() && security.may_change_graph())
+            claims_key: (client.is_some() && security.may_change_graph())
                 || settings.forward.is_some_and(|forwarding| forwarding.is_retry),
             keys: TransactionKeys { forward: settings.forward.map(|forwarding| forwarding.key), client },
             digest,

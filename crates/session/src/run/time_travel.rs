@@ -8,7 +8,7 @@ use samyama_api::Failure;
 use samyama_base::panics;
 use samyama_exec::{ExecError, WaitLimits};
 use samyama_graph::View;
-use samyama_replica::engine::contained::error_unchanged;
+use samyama_replica::engine::contained::panic_error;
 use samyama_replica::state::{Published, ReadPosition};
 
 use super::{ClientSession, until};
@@ -68,7 +68,7 @@ impl ClientSession {
             // Unwind-safe because only a draft is modified.
             let built = panics::contained(|| time_travel::graph_at(&session, number, &current, &limits));
             resources.scheduler.iter().for_each(|scheduler| scheduler.end_run());
-            built.unwrap_or_else(|id| Err(error_unchanged(id)))
+            built.unwrap_or_else(|id| Err(panic_error(id)))
         };
         tokio::task::spawn_blocking(build).await.unwrap_or_else(|_| Err(ExecError::cancelled()))
     }

@@ -167,7 +167,7 @@ impl ClientSession {
         mut open: ExplicitTransaction,
         forwarding: Option<ForwardMetadata>,
     ) -> Result<LogIndex, Failure> {
-        if let Some(forwarding) = forwarding.filter(|forwarding| forwarding.resolves) {
+        if let Some(forwarding) = forwarding.filter(|forwarding| forwarding.resolve_only) {
             return self.resolve_for_member(&open.settings.database, forwarding.key).await;
         }
         let database = Arc::clone(&open.settings.database);
@@ -204,7 +204,7 @@ impl ClientSession {
         }
         match submit::resolve_locally(&database.writer, key).await {
             Some(Resolution::Applied(index)) => Ok(index),
-            Some(Resolution::Never) => Err(failures::abandoned()),
+            Some(Resolution::NotApplied) => Err(failures::abandoned()),
             Some(Resolution::Unknown) => Err(from_rejection(&Rejection::StaleKey)),
             None => Err(failures::no_leader()),
         }

@@ -136,12 +136,12 @@ impl ClientSession {
             // Later statements may have committed, so this one must not run again after them.
             _ => return Err(self.pipeline.extend_to_submitted(failures::unknown()).into()),
         };
-        let JobResponse { outcome, leader, proven, .. } = response;
+        let JobResponse { outcome, leader, is_leader_confirmed, .. } = response;
         let mut result = outcome.map_err(|error| {
             AttemptError::Failed(from_exec_error(&error, pending.admitted.settings.client_timeout))
         })?;
         // A statement that has changed nothing has no log entry.
-        if result.profile.is_some() && proven && result.counters != Counters::default() {
+        if result.profile.is_some() && is_leader_confirmed && result.counters != Counters::default() {
             let trace = database.raft.trace(index);
             result.profile = match (result.profile, &trace) {
                 (Some(profile), Some(trace)) => Some(with_timeline(profile, trace)),

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use samyama_base::fair_queue::{FairQueue, woken};
 use samyama_base::scoped_task;
-use samyama_base::shards::Sharded;
+use samyama_base::shards::ShardedCounter;
 use samyama_base::ticks::Ticker;
 use samyama_replica::host::Boxed;
 use tokio::runtime::Handle;
@@ -41,7 +41,7 @@ pub struct Isolation {
     is_active: AtomicBool,
     period: AtomicUsize,
     /// The running polls, by the parity of the period in which they began.
-    running: [Sharded; 2],
+    running: [ShardedCounter; 2],
     /// Schedules anonymous tasks during isolation. They may belong to administrators, so they stay on
     /// `serving`.
     anonymous: FairQueue,
@@ -53,7 +53,7 @@ struct ClientTask {
 }
 
 /// Counts a poll until it returns or unwinds.
-struct RunningPoll<'a>(&'a Sharded);
+struct RunningPoll<'a>(&'a ShardedCounter);
 
 impl Drop for RunningPoll<'_> {
     fn drop(&mut self) {

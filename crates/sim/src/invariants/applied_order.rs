@@ -10,7 +10,7 @@ use super::{Event, Invariant};
 #[derive(Default)]
 pub struct AppliedOrder {
     /// The index that each node has to apply next.
-    due: BTreeMap<MemberId, LogIndex>,
+    next_index: BTreeMap<MemberId, LogIndex>,
 }
 
 impl Invariant for AppliedOrder {
@@ -20,22 +20,22 @@ impl Invariant for AppliedOrder {
 
     fn observe(&mut self, event: &Event) -> Result<(), String> {
         match event {
-            Event::Began { node, .. } => {
+            Event::Started { node, .. } => {
                 // If there is a snapshot on disk, it is loaded before this event, and `Installed` was
                 // reported.
-                self.due.entry(*node).or_default();
+                self.next_index.entry(*node).or_default();
                 Ok(())
             }
             Event::Installed { node, last } => {
-                self.due.insert(*node, last.map_or(0, |last| last + 1));
+                self.next_index.insert(*node, last.map_or(0, |last| last + 1));
                 Ok(())
             }
             Event::Applied { node, entry, .. } => {
-                let due = self.due.entry(*node).or_default();
-                if entry.index != *due {
-                    return Err(format!("node {node} applies entry {}, expected {due}", entry.index));
+                let next_index = self.next_index.entry(*node).or_default();
+                if entry.index != *next_index {
+                    return Err(format!("node {node} applies entry {}, expected {next_index}", entry.index));
                 }
-                *due += 1;
+                *next_index += 1;
                 Ok(())
             }
             _ => Ok(()),

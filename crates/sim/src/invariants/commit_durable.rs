@@ -1,5 +1,4 @@
-//! Checks that an entry which any node has applied is durable on a majority: in the log, or covered by a
-//! snapshot.
+//! Checks that every applied entry is durable on a majority, in the log or in a snapshot.
 
 use samyama_raft::{Leadership, LogIndex, MemberId};
 
@@ -18,7 +17,7 @@ impl CommitDurable {
 }
 
 /// Returns whether a disk has this entry. Because of log matching, it then has all entries before it too.
-fn holds(log: &DurableLog, index: LogIndex, leader: Leadership) -> bool {
+fn contains(log: &DurableLog, index: LogIndex, leader: Leadership) -> bool {
     if log.purged.is_some_and(|purged| purged.index >= index) {
         return log.snapshot >= Some(index);
     }
@@ -42,13 +41,16 @@ impl Invariant for CommitDurable {
             }
             Event::Durable { logs } => {
                 let Some((index, leader)) = self.last else { return Ok(()) };
-                let having: Vec<MemberId> =
-                    logs.iter().filter(|(_, log)| holds(log, index, leader)).map(|(node, _)| *node).collect();
-                if having.len() >= self.majority {
+                let nodes: Vec<MemberId> = logs
+                    .iter()
+                    .filter(|(_, log)| contains(log, index, leader))
+                    .map(|(node, _)| *node)
+                    .collect();
+                if nodes.len() >= self.majority {
                     return Ok(());
                 }
                 Err(format!(
-                    "entry {index} of {leader:?} was applied and is on the disks of {having:?} only; {} are needed",
+                    "entry {index} of {leader:?} was applied and is on the disks of {nodes:?} only; {} are needed",
                     self.majority
                 ))
             }

@@ -33,11 +33,11 @@ impl Invariant for CommittedStable {
         }
         let before = self.committed.range(..entry.index).next_back();
         if let Some((_, (before, _))) = before.filter(|(_, (before, _))| before.leader > entry.leader) {
-            return Err(format!("{entry:?} follows {before:?}: leaders went back"));
+            return Err(format!("{entry:?} follows {before:?}: the leader id regressed"));
         }
         let after = self.committed.range(entry.index..).next();
         if let Some((_, (after, _))) = after.filter(|(_, (after, _))| after.leader < entry.leader) {
-            return Err(format!("{after:?} follows {entry:?}: leaders went back"));
+            return Err(format!("{after:?} follows {entry:?}: the leader id regressed"));
         }
         self.committed.insert(entry.index, (*entry, outcome.clone()));
         Ok(())

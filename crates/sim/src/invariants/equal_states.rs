@@ -1,6 +1,6 @@
 //! Checks that all nodes that have applied the same index have the same graph, the same transaction number
-//! and the same table of keys. It does not matter how a node got there: with the view that its writer has
-//! built, by applying effects, with a snapshot, or by reading its log after a restart.
+//! and the same table of keys. This holds whether the state came from a prepared view, applied effects, a
+//! snapshot or log replay.
 
 use std::collections::BTreeMap;
 

@@ -30,10 +30,10 @@ impl Invariant for LeaderCompleteness {
                 let Some((leader, index)) = self.committed.range(..*leadership).next_back() else {
                     return Ok(());
                 };
-                let (purged, _) = log.ends();
-                let is_there = purged.is_some_and(|purged| purged.index >= *index)
+                let (purged, _) = log.bounds();
+                let exists = purged.is_some_and(|purged| purged.index >= *index)
                     || log.id_at(*index).is_some_and(|id| id.leader == *leader);
-                if is_there {
+                if exists {
                     return Ok(());
                 }
                 Err(format!(

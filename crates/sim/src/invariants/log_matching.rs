@@ -22,9 +22,8 @@ pub struct LogMatching {
 impl LogMatching {
     fn compare(&mut self, node: MemberId, log: &Log) -> Result<(), String> {
         let compared = self.compared.entry(node).or_default();
-        let (purged, last) = log.ends();
-        // Entries that have not changed need not be compared again: what was compared before shows that all
-        // entries before them are the same too.
+        let (purged, last) = log.bounds();
+        // Unchanged entries and their predecessors need not be compared again.
         while compared.last().is_some_and(|id| {
             last.is_none_or(|last| id.index > last.index) || log.id_at(id.index).is_some_and(|now| now != *id)
         }) {
@@ -41,16 +40,13 @@ impl LogMatching {
                 None => drop(self.known.insert(entry.id, (previous, crc))),
                 Some((known_previous, known_crc)) => {
                     if *known_crc != crc {
-                        return Err(format!(
-                            "node {node} has another entry {:?} than was seen before",
-                            entry.id
-                        ));
+                        return Err(format!("node {node} has different content for entry {:?}", entry.id));
                     }
-                    if let (Some(known), Some(here)) = (known_previous, previous)
-                        && *known != here
+                    if let (Some(known), Some(actual)) = (known_previous, previous)
+                        && *known != actual
                     {
                         return Err(format!(
-                            "node {node} has {here:?} before {:?}, where another log has {known:?}",
+                            "node {node} has {actual:?} before {:?}, where another log has {known:?}",
                             entry.id
                         ));
                     }
@@ -70,7 +66,7 @@ impl Invariant for LogMatching {
 
     fn observe(&mut self, event: &Event) -> Result<(), String> {
         match event {
-            Event::Began { node, log } => {
+            Event::Started { node, log } => {
                 self.compared.remove(node);
                 self.compare(*node, log)
             }

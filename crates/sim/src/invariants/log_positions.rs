@@ -20,13 +20,13 @@ impl Invariant for LogPositions {
 
     fn observe(&mut self, event: &Event) -> Result<(), String> {
         match event {
-            Event::Began { node, .. } => {
+            Event::Started { node, .. } => {
                 self.before.remove(node);
                 Ok(())
             }
             Event::Sampled { node, log, status, .. } => {
                 // `purged` and `last` are taken from the log, because `status` is not an atomic snapshot.
-                let (purged, last) = log.ends();
+                let (purged, last) = log.bounds();
                 let (purged, last) = (purged.map_or(0, |id| id.index), last.map_or(0, |id| id.index));
                 let applied = status.applied_index;
                 if purged > applied {
@@ -45,7 +45,7 @@ impl Invariant for LogPositions {
                 let before = self.before.insert(*node, now).unwrap_or(now);
                 if now.0 < before.0 || now.1 < before.1 {
                     return Err(format!(
-                        "node {node} went back: (term, applied) was {before:?} and is {now:?}"
+                        "node {node} regressed: (term, applied) was {before:?} and is {now:?}"
                     ));
                 }
                 Ok(())

@@ -3,12 +3,12 @@
 mod applied_order;
 mod commit_durable;
 mod committed_stable;
+mod consistent_history;
 mod equal_states;
 mod leader_completeness;
 mod log_matching;
 mod log_positions;
 mod monotonic_votes;
-mod one_history;
 
 use samyama_graph::View;
 use samyama_raft::log::{Log, LogId, Vote};
@@ -24,7 +24,7 @@ pub fn all(nodes: usize) -> Vec<Box<dyn Invariant>> {
         Box::new(equal_states::EqualStates::default()),
         Box::new(leader_completeness::LeaderCompleteness::default()),
         Box::new(log_matching::LogMatching::default()),
-        Box::new(one_history::OneHistory::default()),
+        Box::new(consistent_history::ConsistentHistory::default()),
         Box::new(log_positions::LogPositions::default()),
         Box::new(monotonic_votes::MonotonicVotes::default()),
     ]
@@ -32,13 +32,13 @@ pub fn all(nodes: usize) -> Vec<Box<dyn Invariant>> {
 
 /// An event in a cluster, or a sample of its state.
 pub enum Event<'a> {
-    /// A process begins, with the log that was on its disk.
-    Began {
+    /// A process started with this recovered log.
+    Started {
         node: MemberId,
         log: &'a Log,
     },
     /// A node has accepted the vote of a candidate or of a leader.
-    Promised {
+    VoteAccepted {
         node: MemberId,
         vote: Vote,
     },
@@ -100,7 +100,7 @@ pub struct DurableLog {
     pub snapshot: Option<LogIndex>,
 }
 
-/// One property that must hold at every moment.
+/// A property that must always hold.
 pub trait Invariant: Send {
     /// Returns the name of the property for reports.
     fn name(&self) -> &'static str;

@@ -9,14 +9,14 @@ use super::{Event, Invariant};
 #[derive(Default)]
 pub struct MonotonicVotes {
     /// The highest vote that each node has accepted.
-    promised: BTreeMap<MemberId, Leadership>,
+    accepted: BTreeMap<MemberId, Leadership>,
 }
 
 impl MonotonicVotes {
     fn compare(&self, node: MemberId, what: &str, vote: Option<Leadership>) -> Result<(), String> {
-        match self.promised.get(&node) {
-            Some(promised) if vote.is_none_or(|vote| vote < *promised) => Err(format!(
-                "node {node} accepted {promised:?}, but its vote {what} is {vote:?}: it could vote twice"
+        match self.accepted.get(&node) {
+            Some(accepted) if vote.is_none_or(|vote| vote < *accepted) => Err(format!(
+                "node {node} accepted {accepted:?}, but its vote {what} is {vote:?}: it could vote twice"
             )),
             _ => Ok(()),
         }
@@ -25,17 +25,17 @@ impl MonotonicVotes {
 
 impl Invariant for MonotonicVotes {
     fn name(&self) -> &'static str {
-        "votes never go back"
+        "votes never regress"
     }
 
     fn observe(&mut self, event: &Event) -> Result<(), String> {
         match event {
-            Event::Promised { node, vote } => {
-                let promised = self.promised.entry(*node).or_insert(vote.leader);
-                *promised = (*promised).max(vote.leader);
+            Event::VoteAccepted { node, vote } => {
+                let accepted = self.accepted.entry(*node).or_insert(vote.leader);
+                *accepted = (*accepted).max(vote.leader);
                 Ok(())
             }
-            Event::Began { node, log } => {
+            Event::Started { node, log } => {
                 self.compare(*node, "at its start", log.vote().map(|vote| vote.leader))
             }
             Event::Durable { logs } => logs.iter().try_for_each(|(node, log)| {

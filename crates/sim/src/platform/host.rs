@@ -12,19 +12,19 @@ use super::runtime::{now, sleep, sleep_until};
 
 /// 1 January 2026.
 const EPOCH_NS: i128 = 1_767_225_600_000_000_000;
-/// The clock of each node is this much behind that of the node before it.
+/// The clock skew between consecutive nodes.
 const CLOCK_SKEW_NS: i128 = 400_000_000;
 const NEVER: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 pub struct SimHost {
     pub process: Arc<SimProcess>,
     /// The probability that a statement takes too long for the writer.
-    pub overruns: f64,
+    pub overrun_probability: f64,
 }
 
 impl SimHost {
-    fn run_later(&self, work: Box<dyn FnOnce() + Send>, usual_delay: Duration, counter: &'static str) {
-        let delay = self.process.world.delay(usual_delay);
+    fn run_later(&self, work: Box<dyn FnOnce() + Send>, mean_delay: Duration, counter: &'static str) {
+        let delay = self.process.world.delay(mean_delay);
         self.process.world.count(counter);
         drop(process::spawn(async move {
             sleep(delay).await;
@@ -44,7 +44,7 @@ impl Host for SimHost {
     }
 
     fn random(&self) -> u64 {
-        self.process.world.bits()
+        self.process.world.random_u64()
     }
 
     fn sleep_until(&self, at: Instant) -> Boxed<()> {
@@ -56,9 +56,9 @@ impl Host for SimHost {
     }
 
     fn yield_now(&self) -> Boxed<()> {
-        let mut gave_way = false;
+        let mut has_yielded = false;
         Box::pin(std::future::poll_fn(move |context| {
-            if std::mem::replace(&mut gave_way, true) {
+            if std::mem::replace(&mut has_yielded, true) {
                 return std::task::Poll::Ready(());
             }
             context.waker().wake_by_ref();
@@ -66,16 +66,16 @@ impl Host for SimHost {
         }))
     }
 
-    fn on_pool(&self, work: Box<dyn FnOnce() + Send>) {
+    fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send>) {
         self.run_later(work, Duration::from_millis(10), "statements on the pool");
     }
 
-    fn in_background(&self, work: Box<dyn FnOnce() + Send>) {
+    fn spawn_background(&self, work: Box<dyn FnOnce() + Send>) {
         // Long enough for elections and restarts in between.
         self.run_later(work, Duration::from_millis(500), "rounds of index builds");
     }
 
-    /// [`Host::in_background`] delays the repetition anyway.
+    /// [`Host::spawn_background`] delays the next round anyway.
     fn pause(&self, _: Duration) {}
 
     fn in_place(&self, work: &mut dyn FnMut()) {
@@ -83,10 +83,10 @@ impl Host for SimHost {
     }
 
     fn budget(&self) -> Instant {
-        // The executor compares this with the real clock. So the returned time is either past already or
-        // never comes.
+        // The executor compares this with the real clock, so return a deadline that has expired or never
+        // will.
         let real = Instant::now();
-        if self.process.world.chance(self.overruns) {
+        if self.process.world.chance(self.overrun_probability) {
             real.checked_sub(Duration::from_secs(1)).unwrap_or(real)
         } else {
             real + NEVER

@@ -1,7 +1,7 @@
 //! A simulated process, which owns a node's tasks from startup until it stops or crashes.
 //!
 //! Every task that is spawned while a task of a process runs belongs to that process. So a crash is one call:
-//! it drops the futures of all these tasks wherever they are, including those of openraft. No peer is
+//! it drops the futures of all these tasks at their current await points, including openraft's. No peer is
 //! notified and nothing is flushed. While a process is paused, its tasks are not polled. Its timers expire
 //! meanwhile and are noticed when it resumes, as after SIGSTOP.
 
@@ -38,15 +38,15 @@ pub struct SimProcess {
     pub number: u32,
     pub world: Arc<World>,
     pub drive: Arc<Drive>,
-    /// The probability that a task which could run lets the others run first.
+    /// The probability that a runnable task yields.
     yield_probability: f64,
     /// The rate of the node's lease clock.
     pub clock_rate: f64,
     is_dead: AtomicBool,
     /// Whether the process ends as soon as the poll of the current task returns.
-    is_doomed: AtomicBool,
+    is_crashing: AtomicBool,
     /// Whether the node was asked to stop.
-    is_leaving: AtomicBool,
+    is_stopping: AtomicBool,
     state: Mutex<ProcessState>,
 }
 
@@ -104,8 +104,8 @@ impl SimProcess {
             yield_probability,
             clock_rate,
             is_dead: AtomicBool::new(false),
-            is_doomed: AtomicBool::new(false),
-            is_leaving: AtomicBool::new(false),
+            is_crashing: AtomicBool::new(false),
+            is_stopping: AtomicBool::new(false),
             state: Mutex::default(),
         })
     }
@@ -114,43 +114,42 @@ impl SimProcess {
         self.is_dead.load(Ordering::Relaxed)
     }
 
-    /// Returns whether the process has ended or is about to. Nothing that it still does has an effect
-    /// outside.
-    pub fn is_over(&self) -> bool {
-        self.is_dead() || self.is_doomed.load(Ordering::Relaxed)
+    /// Returns whether the process has terminated or is about to. It then has no external effects.
+    pub fn is_terminating(&self) -> bool {
+        self.is_dead() || self.is_crashing.load(Ordering::Relaxed)
     }
 
-    /// Lets the node crash in the middle of the task that runs now.
-    pub fn doom(&self) {
-        self.is_doomed.store(true, Ordering::Relaxed);
+    /// Crashes the node in the middle of the current task.
+    pub fn schedule_crash(&self) {
+        self.is_crashing.store(true, Ordering::Relaxed);
     }
 
-    /// Ends the process after a fatal error, as a real server would. That is a finding, unless the node was
+    /// Ends the process after a fatal error, as a real server would. That is a violation, unless the node was
     /// asked to stop or its disk has failed.
-    pub fn fail(&self, why: &Fatal) {
-        self.world.note(|| format!("node {}: stops: {why}", self.node));
-        if !self.is_leaving() {
-            self.world.count("stops by a fatal error");
+    pub fn fail(&self, reason: &Fatal) {
+        self.world.trace(|| format!("node {}: stops: {reason}", self.node));
+        if !self.is_stopping() {
+            self.world.count("fatal errors");
             if !self.drive.has_failed() {
                 self.world
-                    .find(format!("node {} stopped and nothing was wrong with its disk: {why}", self.node));
+                    .report_violation(format!("node {} stopped without a disk fault: {reason}", self.node));
             }
         }
-        self.doom();
+        self.schedule_crash();
     }
 
     /// Records that the node was asked to stop.
-    pub fn leave(&self) {
-        self.is_leaving.store(true, Ordering::Relaxed);
+    pub fn request_stop(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
     }
 
-    pub fn is_leaving(&self) -> bool {
-        self.is_leaving.load(Ordering::Relaxed)
+    pub fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Relaxed)
     }
 
-    /// Runs a task as a part of this process. Drops it if the process is over.
-    pub fn adopt(self: &Arc<Self>, work: Work) {
-        if self.is_over() {
+    /// Spawns a task in this process, or drops it if the process has terminated.
+    pub fn spawn(self: &Arc<Self>, work: Work) {
+        if self.is_terminating() {
             return;
         }
         let slot = Arc::new(Slot { work: Mutex::new(Some(work)), waker: Mutex::default() });
@@ -161,11 +160,11 @@ impl SimProcess {
             state.tasks.insert(id, Arc::clone(&slot));
             id
         };
-        drop(SimRuntime::spawn(Guarded { process: Arc::clone(self), slot, id, has_yielded: false }));
+        drop(SimRuntime::spawn(ProcessTask { process: Arc::clone(self), slot, id, has_yielded: false }));
     }
 
-    /// Ends the process. All its tasks are dropped wherever they are.
-    pub fn end(self: &Arc<Self>) {
+    /// Terminates the process and drops all its tasks.
+    pub fn terminate(self: &Arc<Self>) {
         if self.is_dead.swap(true, Ordering::Relaxed) {
             return;
         }
@@ -206,15 +205,15 @@ impl SimProcess {
     }
 }
 
-/// The part of a task that the executor has.
-struct Guarded {
+/// The executor's handle to a task.
+struct ProcessTask {
     process: Arc<SimProcess>,
     slot: Arc<Slot>,
     id: u64,
     has_yielded: bool,
 }
 
-impl Future for Guarded {
+impl Future for ProcessTask {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
@@ -240,15 +239,15 @@ impl Future for Guarded {
         let polled = {
             let _scope = Scope::enter(&process);
             let polled = work.as_mut().poll(context);
-            if polled.is_ready() || process.is_over() {
+            if polled.is_ready() || process.is_terminating() {
                 drop(work);
             } else {
                 *self.slot.work.lock() = Some(work);
             }
             polled
         };
-        if process.is_over() {
-            process.end();
+        if process.is_terminating() {
+            process.terminate();
             return Poll::Ready(());
         }
         if polled.is_ready() {
@@ -259,7 +258,7 @@ impl Future for Guarded {
 }
 
 /// Spawns a task that belongs to the current process, or to no process if there is none. A panic of a node's
-/// task is a finding, even if the task is awaited.
+/// task is a violation, even if the task is awaited.
 pub fn spawn<F>(future: F) -> Join<F::Output>
 where
     F: Future + Send + 'static,
@@ -267,19 +266,19 @@ where
 {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let process = current();
-    let witness = process.clone();
+    let owner = process.clone();
     let work = async move {
         let outcome = AssertUnwindSafe(future).catch_unwind().await.map_err(|payload| {
-            let what = panics::describe(&*payload);
-            if let Some(process) = &witness {
-                process.world.find(format!("node {} panicked: {what}", process.node));
+            let message = panics::describe(&*payload);
+            if let Some(process) = &owner {
+                process.world.report_violation(format!("node {} panicked: {message}", process.node));
             }
-            SimJoinError::Panic(what)
+            SimJoinError::Panic(message)
         });
         drop(sender.send(outcome));
     };
     match process {
-        Some(process) => process.adopt(Box::pin(work)),
+        Some(process) => process.spawn(Box::pin(work)),
         None => drop(SimRuntime::spawn(work)),
     }
     Join(receiver)

@@ -31,9 +31,9 @@ pub fn sleep_until(at: Instant) -> SimSleep {
 
 /// The runtime for openraft.
 #[derive(Debug)]
-pub struct Virtual(SimRuntime);
+pub struct ProcessRuntime(SimRuntime);
 
-impl AsyncRuntime for Virtual {
+impl AsyncRuntime for ProcessRuntime {
     type JoinError = SimJoinError;
     type JoinHandle<T: OptionalSend + 'static> = Join<T>;
     type Sleep = SimSleep;
@@ -79,7 +79,7 @@ impl AsyncRuntime for Virtual {
     }
 
     fn new(threads: usize) -> Self {
-        Virtual(SimRuntime::new(threads))
+        ProcessRuntime(SimRuntime::new(threads))
     }
 
     fn block_on<F: Future<Output = T>, T>(&mut self, future: F) -> T {
@@ -100,7 +100,7 @@ impl AsyncRuntime for Virtual {
 pub struct Simulated;
 
 impl Runtime for Simulated {
-    type Rt = Virtual;
+    type Rt = ProcessRuntime;
 
     fn now() -> Instant {
         now()
@@ -123,8 +123,8 @@ impl Runtime for Simulated {
 
     fn run_on_pool(work: Box<dyn FnOnce() + Send>) {
         drop(process::spawn(async move {
-            let took = process::current().map(|process| process.world.delay(Duration::from_millis(2)));
-            sleep(took.unwrap_or_default()).await;
+            let elapsed = process::current().map(|process| process.world.delay(Duration::from_millis(2)));
+            sleep(elapsed.unwrap_or_default()).await;
             work();
         }));
     }

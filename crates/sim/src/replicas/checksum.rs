@@ -1,4 +1,4 @@
-//! The state machine of a database that moves: a checksum of its whole log, with the leader of each entry.
+//! The state machine for rebalancing runs: a checksum of the whole log, including each entry's leader.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -21,7 +21,7 @@ pub struct Checksum {
     /// The fingerprint after each entry that this replica has applied.
     fingerprints: Arc<Mutex<BTreeMap<LogIndex, u128>>>,
     /// Whether a test has made this replica diverge.
-    differs: Arc<AtomicBool>,
+    is_diverged: Arc<AtomicBool>,
 }
 
 impl Checksum {
@@ -29,36 +29,37 @@ impl Checksum {
         group: GroupId,
         process: Arc<SimProcess>,
         moves: Arc<Moves>,
-        differs: Arc<AtomicBool>,
+        is_diverged: Arc<AtomicBool>,
     ) -> Self {
-        Checksum { group, process, moves, value: 0, fingerprints: Arc::default(), differs }
+        Checksum { group, process, moves, value: 0, fingerprints: Arc::default(), is_diverged }
     }
 
     /// Checks that every replica has had the same value at this index.
     fn check(&self, index: LogIndex) {
         let Checksum { group, process, value, .. } = self;
-        if !process.is_over()
+        if !process.is_terminating()
             && *self.moves.checksums.lock().entry((*group, index)).or_insert(*value) != *value
         {
-            process
-                .world
-                .find(format!("node {} has another history of group {group} at {index}", process.node));
+            process.world.report_violation(format!(
+                "node {} has a different history of group {group} at {index}",
+                process.node
+            ));
         }
-        let fingerprint = u128::from(*value) + u128::from(self.differs.load(Ordering::Relaxed));
+        let fingerprint = u128::from(*value) + u128::from(self.is_diverged.load(Ordering::Relaxed));
         self.fingerprints.lock().insert(index, fingerprint);
     }
 }
 
 /// The value in a snapshot.
-pub struct Saved(pub u32);
+pub struct ChecksumSnapshot(pub u32);
 
-impl SnapshotSource for Saved {
+impl SnapshotSource for ChecksumSnapshot {
     fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         out.write_all(&self.0.to_le_bytes())
     }
 }
 
-/// Reads what [`Saved`] has written, as a `u32`.
+/// Reads what [`ChecksumSnapshot`] has written, as a `u32`.
 pub fn decode(input: &mut dyn Read) -> io::Result<StagedState> {
     let mut bytes = [0; 4];
     input.read_exact(&mut bytes)?;
@@ -83,7 +84,7 @@ impl StateMachine for Checksum {
     }
 
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
-        Box::new(Saved(self.value))
+        Box::new(ChecksumSnapshot(self.value))
     }
 
     fn decode_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {

@@ -1,9 +1,9 @@
 //! Executes one run, which has three phases:
 //!
 //! 1. Safety: clients work while faults occur, and no invariant may be violated.
-//! 2. Liveness: a majority of the nodes is healed, and the others stay as they are. Within a time limit,
-//!    the majority must have a leader, accept a write and agree. Then all nodes are healed, and all must
-//!    become equal.
+//! 2. Liveness: a majority of the nodes is healed, and the others stay as they are. Within a time limit, the
+//!    majority must have a leader, accept a write and converge. Then all nodes are healed, and all must
+//!    converge.
 //! 3. Verification: the content of the graph is compared with what every client observed.
 
 pub mod moves;
@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use samyama_raft::MemberId;
 
 use crate::clients::{ACCOUNTS, BALANCE, Workload};
-use crate::cluster::{Cluster, until};
+use crate::cluster::{Cluster, wait_until};
 use crate::faults::inject_faults;
 use crate::history::History;
 use crate::panics;
@@ -29,19 +29,19 @@ use crate::report::Report;
 use crate::setup::{Defect, Setup};
 use crate::world::World;
 
-/// The longest time that healed nodes may take for each step.
+/// The time limit for each recovery step after healing.
 ///
 /// A snapshot of several MiB in chunks of 4 KiB takes twenty seconds over slow links (seed 108). If a node
 /// could not be reached before, up to fifteen seconds pass until it is retried.
-const CONVERGENCE: Duration = Duration::from_secs(60);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The interval at which the state of the running nodes is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// After this many of these checks, the disks are checked too.
 const SAMPLE_DISKS_EVERY: u32 = 25;
-/// The simulated runtime is left after this much virtual time, to take its trace.
+/// The interval of virtual time at which the runtime's trace is collected.
 const SLICE: Duration = Duration::from_millis(250);
 /// A run that takes more virtual time than this is reported as hanging.
-const LIMIT: Duration = Duration::from_secs(600);
+const RUN_TIMEOUT: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
@@ -53,14 +53,14 @@ pub struct Options {
 pub fn run_seed(seed: u64, options: Options) -> Report {
     if seed.is_multiple_of(3) && options.defect.is_none() {
         return run_scenario(seed, options.is_traced, |world| {
-            let setup = Setup::draw_moves(&world);
-            world.note(|| format!("{setup:?}"));
+            let setup = Setup::random_with_moves(&world);
+            world.trace(|| format!("{setup:?}"));
             moves::random_scenario(world, setup)
         });
     }
     run_scenario(seed, options.is_traced, |world| {
-        let setup = Setup::draw(&world, options.defect);
-        world.note(|| format!("{setup:?}"));
+        let setup = Setup::random(&world, options.defect);
+        world.trace(|| format!("{setup:?}"));
         random_scenario(world, setup)
     })
 }
@@ -75,46 +75,47 @@ pub fn run_scenario<F>(seed: u64, is_traced: bool, scenario: impl FnOnce(Arc<Wor
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    let _watch = panics::Watch::begin();
+    let _capture = panics::PanicCapture::begin();
     let world = World::new(seed, is_traced);
     let mut runtime = SimRuntime::with_seed(seed);
     runtime.record_trace(is_traced);
     let (mut trace, mut elapsed) = (Vec::new(), Duration::ZERO);
-    let is_over = Arc::new(Mutex::new(false));
-    let (scenario, over, teller) = (scenario(Arc::clone(&world)), Arc::clone(&is_over), Arc::clone(&world));
+    let is_finished = Arc::new(Mutex::new(false));
+    let (scenario, finished, spawner) =
+        (scenario(Arc::clone(&world)), Arc::clone(&is_finished), Arc::clone(&world));
     let outcome = std::panic::catch_unwind(AssertUnwindSafe(|| {
         runtime.block_on(async move {
-            drop(teller.spawn(async move {
+            drop(spawner.spawn(async move {
                 scenario.await;
-                *over.lock() = true;
+                *finished.lock() = true;
             }));
         });
-        while !*is_over.lock() && !world.has_findings() {
+        while !*is_finished.lock() && !world.has_violations() {
             elapsed = runtime.block_on(async {
                 sleep(SLICE).await;
                 SimInstant::try_now().map(SimInstant::elapsed_since_start).unwrap_or_default()
             });
-            keep(&mut trace, &world, &runtime);
-            if elapsed > LIMIT {
-                world.find(format!("it has not ended after {LIMIT:?}"));
+            collect_trace(&mut trace, &world, &runtime);
+            if elapsed > RUN_TIMEOUT {
+                world.report_violation(format!("the run did not finish within {RUN_TIMEOUT:?}"));
             }
         }
     }));
     if let Err(payload) = outcome {
-        world.find(panics::describe(&*payload));
-    } else if let Some(what) = panics::unreported() {
-        world.find(format!("a node panicked and continued: {what}"));
+        world.report_violation(panics::describe(&*payload));
+    } else if let Some(message) = panics::unreported() {
+        world.report_violation(format!("a node panicked and continued: {message}"));
     }
-    keep(&mut trace, &world, &runtime);
-    let report = Report { seed, elapsed, counts: world.counts(), findings: world.findings(), trace };
-    // Panics while the tasks are dropped do not count any more.
+    collect_trace(&mut trace, &world, &runtime);
+    let report = Report { seed, elapsed, counts: world.counts(), violations: world.violations(), trace };
+    // Panics during teardown are ignored.
     drop(std::panic::catch_unwind(AssertUnwindSafe(|| runtime.block_on(async { world.tear_down() }))));
     drop(std::panic::catch_unwind(AssertUnwindSafe(|| drop(runtime))));
     report
 }
 
 /// Adds the new lines of the world and of the runtime to the trace.
-fn keep(trace: &mut Vec<u8>, world: &World, runtime: &SimRuntime) {
+fn collect_trace(trace: &mut Vec<u8>, world: &World, runtime: &SimRuntime) {
     for line in world.take_trace() {
         trace.extend_from_slice(line.as_bytes());
         trace.push(b'\n');
@@ -133,17 +134,17 @@ async fn random_scenario(world: Arc<World>, setup: Setup) {
     let clients: Vec<_> = (0..cluster.setup.clients)
         .map(|client| world.spawn(Arc::clone(&workload).run_client(client)))
         .collect();
-    let breaking = inject_faults(Arc::clone(&cluster));
-    let _ = SimRuntime::timeout(cluster.setup.safety, breaking).await;
+    let faults = inject_faults(Arc::clone(&cluster));
+    let _ = SimRuntime::timeout(cluster.setup.fault_duration, faults).await;
     // The clients continue while the majority is healed.
     if !heal_majority(&cluster, &workload).await {
         return;
     }
-    workload.end();
+    workload.stop();
     for client in clients {
         drop(client.await);
     }
-    conclude(&workload).await;
+    heal_and_verify(&workload).await;
 }
 
 /// Begins a scenario: starts and watches a cluster, and creates accounts and a constraint. Returns None if
@@ -152,35 +153,35 @@ pub async fn begin(world: &Arc<World>, setup: Setup) -> Option<Arc<Workload>> {
     let plans = match Plans::load() {
         Ok(plans) => plans,
         Err(error) => {
-            world.find(format!("a plan cannot be read: {error}"));
+            world.report_violation(format!("a plan cannot be read: {error}"));
             return None;
         }
     };
     let cluster = Cluster::new(Arc::clone(world), setup);
     let workload = Workload::new(Arc::clone(&cluster), plans, History::new(Arc::clone(world)));
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
-    drop(world.spawn(watch(Arc::clone(&cluster))));
-    workload.open().await;
+    drop(world.spawn(monitor(Arc::clone(&cluster))));
+    workload.initialize().await;
     Some(workload)
 }
 
 /// Ends a scenario: heals everything. Then the cluster must accept a write, all nodes must agree, and the
 /// graph must contain everything that clients observed.
-pub async fn conclude(workload: &Arc<Workload>) {
-    workload.end();
+pub async fn heal_and_verify(workload: &Arc<Workload>) {
+    workload.stop();
     if heal_all(&workload.cluster, workload).await {
-        finish(&workload.cluster, workload, &workload.history);
+        verify_final_state(&workload.cluster, workload, &workload.history);
     }
 }
 
 /// Checks the running nodes often, and the disks periodically.
-async fn watch(cluster: Arc<Cluster>) {
-    let mut turn = 0;
+async fn monitor(cluster: Arc<Cluster>) {
+    let mut tick = 0;
     loop {
         sleep(POLL_INTERVAL).await;
         cluster.sample();
-        turn += 1;
-        if turn % SAMPLE_DISKS_EVERY == 0 {
+        tick += 1;
+        if tick % SAMPLE_DISKS_EVERY == 0 {
             cluster.sample_disks();
         }
     }
@@ -192,23 +193,23 @@ async fn heal_majority(cluster: &Arc<Cluster>, workload: &Arc<Workload>) -> bool
     let mut ids = cluster.ids();
     // Any majority must be enough.
     while ids.len() > cluster.majority() {
-        ids.remove(cluster.world.between(0, ids.len() as u64 - 1) as usize);
+        ids.remove(cluster.world.random_range(0, ids.len() as u64 - 1) as usize);
     }
-    cluster.world.note(|| format!("healing {ids:?}"));
-    revive(cluster, &ids).await;
+    cluster.world.trace(|| format!("healing {ids:?}"));
+    heal_nodes(cluster, &ids).await;
     converge(cluster, workload, &ids, "a healed majority").await
 }
 
 async fn heal_all(cluster: &Arc<Cluster>, workload: &Arc<Workload>) -> bool {
     let ids = cluster.ids();
-    cluster.world.note(|| format!("healing {ids:?}"));
-    revive(cluster, &ids).await;
+    cluster.world.trace(|| format!("healing {ids:?}"));
+    heal_nodes(cluster, &ids).await;
     converge(cluster, workload, &ids, "the healed cluster").await
 }
 
 /// Heals the disks of these nodes and the links between them, and starts them if necessary.
-pub(crate) async fn revive(cluster: &Arc<Cluster>, ids: &[MemberId]) {
-    cluster.network.settle(ids, &cluster.ids());
+pub(crate) async fn heal_nodes(cluster: &Arc<Cluster>, ids: &[MemberId]) {
+    cluster.network.heal_links(ids, &cluster.ids());
     for id in ids {
         if let Some(drive) = cluster.drive(*id) {
             drive.heal();
@@ -223,7 +224,7 @@ pub(crate) async fn revive(cluster: &Arc<Cluster>, ids: &[MemberId]) {
 
 /// Waits until one of these nodes leads and accepts a write, and all of them have applied the whole log.
 /// Returns false if that takes too long.
-async fn converge(cluster: &Arc<Cluster>, workload: &Arc<Workload>, ids: &[MemberId], who: &str) -> bool {
+async fn converge(cluster: &Arc<Cluster>, workload: &Arc<Workload>, ids: &[MemberId], label: &str) -> bool {
     let world = &cluster.world;
     let serving = async {
         let starting = async {
@@ -232,16 +233,16 @@ async fn converge(cluster: &Arc<Cluster>, workload: &Arc<Workload>, ids: &[Membe
                 sleep(Duration::from_millis(20)).await;
             }
         };
-        let (starting, writing) = (std::pin::pin!(starting), std::pin::pin!(workload.write_at(ids)));
+        let (starting, writing) = (std::pin::pin!(starting), std::pin::pin!(workload.write_to_any(ids)));
         let _ = select(starting, writing).await;
     };
-    if SimRuntime::timeout(CONVERGENCE, serving).await.is_err() {
-        world.find(format!("{who}, {ids:?}, accepts no write after {CONVERGENCE:?}"));
+    if SimRuntime::timeout(CONVERGENCE_TIMEOUT, serving).await.is_err() {
+        world.report_violation(format!("{label}, {ids:?}, accepts no write after {CONVERGENCE_TIMEOUT:?}"));
         return false;
     }
-    let (to_agree, all) = (Arc::clone(cluster), ids.to_vec());
-    let agree = || {
-        let running: Vec<_> = all.iter().filter_map(|id| to_agree.running(*id)).collect();
+    let (handle, all) = (Arc::clone(cluster), ids.to_vec());
+    let has_converged = || {
+        let running: Vec<_> = all.iter().filter_map(|id| handle.running(*id)).collect();
         let applied: Vec<_> = running.iter().map(|r| *r.member.applied().borrow()).collect();
         let last = running.iter().filter(|r| r.member.writer_ready().borrow().is_some());
         let last = last.map(|r| r.member.status().last_log_index).max();
@@ -250,14 +251,14 @@ async fn converge(cluster: &Arc<Cluster>, workload: &Arc<Workload>, ids: &[Membe
             && is_online
             && last.is_some_and(|last| applied.iter().all(|at| *at == last))
     };
-    if !until(CONVERGENCE, agree).await {
-        let marks: Vec<_> = cluster
+    if !wait_until(CONVERGENCE_TIMEOUT, has_converged).await {
+        let progress: Vec<_> = cluster
             .all_running()
             .into_iter()
             .map(|(id, r)| (id, *r.member.applied().borrow(), r.member.status().last_log_index))
             .collect();
-        world.find(format!(
-            "{who}, {ids:?}, does not agree after {CONVERGENCE:?}: (node, applied, last) {marks:?}"
+        world.report_violation(format!(
+            "{label}, {ids:?}, did not converge within {CONVERGENCE_TIMEOUT:?}: (node, applied, last) {progress:?}"
         ));
         return false;
     }
@@ -265,7 +266,7 @@ async fn converge(cluster: &Arc<Cluster>, workload: &Arc<Workload>, ids: &[Membe
 }
 
 /// Compares the nodes with each other, and the graph with what the clients observed.
-fn finish(cluster: &Arc<Cluster>, workload: &Arc<Workload>, history: &Arc<History>) {
+fn verify_final_state(cluster: &Arc<Cluster>, workload: &Arc<Workload>, history: &Arc<History>) {
     let world = &cluster.world;
     cluster.sample();
     cluster.sample_disks();
@@ -273,19 +274,19 @@ fn finish(cluster: &Arc<Cluster>, workload: &Arc<Workload>, history: &Arc<Histor
     for (id, running) in cluster.all_running() {
         let published = running.replica.published();
         fingerprints.push((id, published.index, published.view.fingerprint()));
-        if let Err(what) = published.view.verify() {
-            world.find(format!("the graph of node {id} is not sound: {what}"));
+        if let Err(message) = published.view.verify() {
+            world.report_violation(format!("the graph of node {id} is inconsistent: {message}"));
         }
     }
     if fingerprints.windows(2).any(|pair| (pair[0].1, pair[0].2) != (pair[1].1, pair[1].2)) {
-        world.find(format!("nodes differ in the end: {fingerprints:?}"));
+        world.report_violation(format!("nodes differ at the end: {fingerprints:?}"));
     }
     let Some((_, running)) = cluster.all_running().into_iter().next() else {
-        return world.find("no node is up in the end");
+        return world.report_violation("no node is up at the end");
     };
     let checked = history.check(&workload.read_all(&running), ACCOUNTS * BALANCE);
     world.count_many("register operations checked", checked as u64);
-    for (what, number) in history.summary() {
-        world.count_many(what, number);
+    for (message, number) in history.summary() {
+        world.count_many(message, number);
     }
 }

@@ -271,7 +271,7 @@ class _LogReader:
         raise Damage(
             segment.file,
             at,
-            f"record {expected} has the wrong checksum, and no block of it is missing: its bytes have changed",
+            f"record {expected} has the wrong checksum and is not a torn write",
         )
 
     def _reject_head(self, segment: Segment, head: Head) -> None:

@@ -23,10 +23,10 @@ use crate::{GroupId, Leadership, MemberId};
 #[derive(Default)]
 pub(crate) struct CoalescedHeartbeats {
     state: Mutex<HeartbeatState>,
-    /// Notified when this node may have to send or watch heartbeats again.
-    begun: Notify,
+    /// Notified when there are heartbeats to send or monitor again.
+    wakeup: Notify,
     pub(crate) lag: EventLoopLag,
-    pub(crate) silence: FailureDetector,
+    pub(crate) failure_detector: FailureDetector,
     pub(crate) stalls: Arc<Stalls>,
 }
 
@@ -34,15 +34,15 @@ pub(crate) struct CoalescedHeartbeats {
 struct HeartbeatState {
     /// The members on this node, by group.
     members: BTreeMap<GroupId, Weak<dyn QuiescentMember>>,
-    /// The groups that this node leads and whose followers it wants to be idle.
+    /// The groups that this node leads and is quiescing.
     led: BTreeMap<GroupId, LedGroupState>,
-    /// Changes with `led`. It is never 0, which stands for an unknown list. Each process of a node begins
-    /// with a random version, so that another node does not mistake a new list for an old one.
+    /// Changes with `led`. It is never 0, which denotes an unknown list. Each process of a node begins with a
+    /// random version, so that another node does not mistake a new list for an old one.
     version: u64,
     /// The nodes that this node sends heartbeats to.
     followers: BTreeMap<MemberId, Follower>,
     /// The nodes that this node receives heartbeats from.
-    leaders: BTreeMap<MemberId, LeadingNode>,
+    leaders: BTreeMap<MemberId, RemoteLeader>,
 }
 
 struct LedGroupState {
@@ -63,34 +63,34 @@ struct Follower {
     version: u64,
     responded: Option<Instant>,
     /// When the first heartbeat was sent to it.
-    met: Option<Instant>,
-    is_asked: bool,
+    first_sent: Option<Instant>,
+    is_in_flight: bool,
 }
 
-struct LeadingNode {
+struct RemoteLeader {
     version: u64,
-    heard: Instant,
-    /// How long it may be silent before the groups that it leads wake here.
+    last_contact: Instant,
+    /// The timeout after which its groups wake on this node.
     timeout: Duration,
 }
 
 /// The followers' response to a leader's request to quiesce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Agreement {
-    Waits,
-    Given,
+pub(crate) enum QuiesceStatus {
+    Pending,
+    Accepted,
     Rejected,
 }
 
 impl HeartbeatState {
-    fn change_list(&mut self) {
+    fn bump_version(&mut self) {
         self.version += 1;
     }
 
     /// Returns how many of the group's voters have responded recently, and how many there are, both including
     /// this node.
     fn count_responses(&self, led: &LedGroupState, is_recent: impl Fn(Instant) -> bool) -> (usize, usize) {
-        let voters = led.others.iter().filter(|(_, votes)| *votes);
+        let voters = led.others.iter().filter(|(_, is_voter)| *is_voter);
         let has_responded = |(id, _): &&(MemberId, bool)| {
             self.followers.get(id).is_some_and(|follower| follower.responded.is_some_and(&is_recent))
         };
@@ -99,8 +99,8 @@ impl HeartbeatState {
 }
 
 impl CoalescedHeartbeats {
-    /// Adds the member of a group, and lets the other nodes send their lists again. A list that arrived before the member
-    /// was not compared with its log, so its leader may be idle although this member is behind.
+    /// Adds the member of a group, and makes the other nodes resend their lists. A list that arrived before
+    /// the member was not compared with its log, so its leader may be idle although this member is behind.
     pub(crate) fn add(&self, group: GroupId, member: Weak<dyn QuiescentMember>) {
         let mut state = self.state.lock();
         state.members.insert(group, member);
@@ -119,52 +119,52 @@ impl CoalescedHeartbeats {
     }
 
     /// Asks the followers of a group that this node leads to quiesce. Call this until the response is known.
-    pub(crate) fn ask(
+    pub(crate) fn request_quiescence(
         &self,
         group: LedGroup,
         others: Vec<(MemberId, bool)>,
         now: Instant,
         timeout: Duration,
-    ) -> Agreement {
+    ) -> QuiesceStatus {
         let mut state = self.state.lock();
         if let Some(led) = state.led.get(&group.group)
             && led.group == group
             && led.others == others
             && !led.is_rejected
         {
-            let (since, is_recent) = (led.since, |at| self.stalls.silence(at, now) <= timeout);
-            let is_open = |id: &MemberId| {
+            let (since, is_recent) = (led.since, |at| self.stalls.elapsed(at, now) <= timeout);
+            let is_pending = |id: &MemberId| {
                 state.followers.get(id).is_none_or(|follower| {
-                    let last = follower.responded.max(follower.met);
+                    let last = follower.responded.max(follower.first_sent);
                     follower.version < since && last.is_none_or(is_recent)
                 })
             };
-            if led.others.iter().any(|(id, _)| is_open(id)) {
-                return Agreement::Waits;
+            if led.others.iter().any(|(id, _)| is_pending(id)) {
+                return QuiesceStatus::Pending;
             }
-            // Nodes that do not respond have to ask for votes when they return, which wakes the leader.
+            // Unresponsive nodes request votes when they return, which wakes the leader.
             let (responded, voters) = state.count_responses(led, is_recent);
             if responded <= voters / 2 {
-                return Agreement::Rejected;
+                return QuiesceStatus::Rejected;
             }
             state.led.entry(group.group).and_modify(|led| led.is_accepted = true);
-            return Agreement::Given;
+            return QuiesceStatus::Accepted;
         }
         let was_rejected = state.led.get(&group.group).is_some_and(|led| led.is_rejected);
-        state.change_list();
+        state.bump_version();
         let since = state.version;
         let led = LedGroupState { group, others, since, is_rejected: false, is_accepted: false };
         state.led.insert(group.group, led);
         drop(state);
-        self.begun.notify_one();
-        if was_rejected { Agreement::Rejected } else { Agreement::Waits }
+        self.wakeup.notify_one();
+        if was_rejected { QuiesceStatus::Rejected } else { QuiesceStatus::Pending }
     }
 
-    /// Records that this node does not lead a group any more.
+    /// Records that this node no longer leads a group.
     pub(crate) fn withdraw(&self, group: GroupId) {
         let mut state = self.state.lock();
         if state.led.remove(&group).is_some() {
-            state.change_list();
+            state.bump_version();
         }
     }
 
@@ -174,17 +174,17 @@ impl CoalescedHeartbeats {
         state
             .leaders
             .get(&node)
-            .is_some_and(|leader| self.stalls.silence(leader.heard, now) <= leader.timeout)
+            .is_some_and(|leader| self.stalls.elapsed(leader.last_contact, now) <= leader.timeout)
     }
 
     /// Returns when a node last acknowledged a heartbeat.
-    pub(crate) fn responded(&self, node: MemberId) -> Option<Instant> {
+    pub(crate) fn last_response(&self, node: MemberId) -> Option<Instant> {
         self.state.lock().followers.get(&node)?.responded
     }
 
     /// Handles the heartbeat of another node. `led` is None if its list has not changed since the last
     /// response.
-    pub(crate) fn hear(
+    pub(crate) fn handle_heartbeat(
         &self,
         from: MemberId,
         version: u64,
@@ -195,27 +195,30 @@ impl CoalescedHeartbeats {
         let mut state = self.state.lock();
         let known = state.leaders.get(&from).map_or(0, |leader| leader.version);
         let version = if led.is_some() || known == version { version } else { 0 };
-        state.leaders.insert(from, LeadingNode { version, heard: now, timeout });
-        let Some(led) = led else { return Response::Beat { version, busy: Vec::new() } };
+        state.leaders.insert(from, RemoteLeader { version, last_contact: now, timeout });
+        let Some(led) = led else { return Response::Heartbeat { version, busy: Vec::new() } };
         let members = state.members.clone();
         drop(state);
-        self.begun.notify_one();
+        self.wakeup.notify_one();
         let mut busy = Vec::new();
         for LedGroup { group, term, last } in &led {
             let member = members.get(group).and_then(Weak::upgrade);
-            if member.is_some_and(|member| !member.follow(Leadership { term: *term, node: from }, *last)) {
+            if member.is_some_and(|member| !member.try_quiesce(Leadership { term: *term, node: from }, *last))
+            {
                 busy.push(*group);
             }
         }
         let listed: BTreeSet<_> = led.iter().map(|led| (led.group, led.term)).collect();
         for (group, member) in members {
             let Some(member) = member.upgrade() else { continue };
-            let under = member.idle_under().filter(|under| under.node == from);
-            if under.is_some_and(|under| !listed.contains(&(group, under.term))) {
+            let idle_leadership =
+                member.idle_leadership().filter(|idle_leadership| idle_leadership.node == from);
+            if idle_leadership.is_some_and(|idle_leadership| !listed.contains(&(group, idle_leadership.term)))
+            {
                 member.wake();
             }
         }
-        Response::Beat { version, busy }
+        Response::Heartbeat { version, busy }
     }
 
     /// Handles a heartbeat response, or its absence (None). Wakes the leaders of groups that do not follow
@@ -224,7 +227,7 @@ impl CoalescedHeartbeats {
         let mut state = self.state.lock();
         let HeartbeatState { followers, led, members, .. } = &mut *state;
         let Some(follower) = followers.get_mut(&from) else { return };
-        follower.is_asked = false;
+        follower.is_in_flight = false;
         let Some((version, busy)) = reply else { return };
         follower.responded = Some(now);
         follower.version = version;
@@ -244,20 +247,20 @@ impl CoalescedHeartbeats {
         let mut state = self.state.lock();
         let is_isolated = |(group, led): (&GroupId, &LedGroupState)| {
             let (responded, voters) =
-                state.count_responses(led, |at| self.stalls.silence(at, now) <= timeout);
+                state.count_responses(led, |at| self.stalls.elapsed(at, now) <= timeout);
             (led.is_accepted && responded <= voters / 2).then_some(*group)
         };
         let isolated: Vec<GroupId> = state.led.iter().filter_map(is_isolated).collect();
         for group in &isolated {
             state.led.remove(group);
-            state.change_list();
+            state.bump_version();
         }
-        let is_silent = |(id, leader): (&MemberId, &LeadingNode)| {
-            (self.stalls.silence(leader.heard, now) > leader.timeout).then_some(*id)
+        let is_silent = |(id, leader): (&MemberId, &RemoteLeader)| {
+            (self.stalls.elapsed(leader.last_contact, now) > leader.timeout).then_some(*id)
         };
         let silent: Vec<MemberId> = state.leaders.iter().filter_map(is_silent).collect();
         state.leaders.retain(|id, _| !silent.contains(id));
-        let heartbeats = state.due(now, timeout);
+        let heartbeats = state.due_heartbeats(now, timeout);
         if silent.is_empty() && isolated.is_empty() {
             return heartbeats;
         }
@@ -265,15 +268,17 @@ impl CoalescedHeartbeats {
         drop(state);
         for (group, member) in members {
             let Some(member) = member.upgrade() else { continue };
-            let is_due = |under: Leadership| silent.contains(&under.node) || isolated.contains(&group);
-            if member.idle_under().is_some_and(is_due) {
+            let is_due = |idle_leadership: Leadership| {
+                silent.contains(&idle_leadership.node) || isolated.contains(&group)
+            };
+            if member.idle_leadership().is_some_and(is_due) {
                 member.wake();
             }
         }
         heartbeats
     }
 
-    fn is_quiet(&self) -> bool {
+    fn has_no_peers(&self) -> bool {
         let state = self.state.lock();
         state.followers.is_empty() && state.leaders.is_empty()
     }
@@ -281,23 +286,23 @@ impl CoalescedHeartbeats {
 
 impl HeartbeatState {
     /// Returns the heartbeats that are due now.
-    fn due(&mut self, now: Instant, timeout: Duration) -> Vec<(MemberId, Request)> {
-        let wanted: BTreeSet<MemberId> =
+    fn due_heartbeats(&mut self, now: Instant, timeout: Duration) -> Vec<(MemberId, Request)> {
+        let targets: BTreeSet<MemberId> =
             self.led.values().flat_map(|led| led.others.iter().map(|(id, _)| *id)).collect();
-        for id in &wanted {
-            self.followers.entry(*id).or_default().met.get_or_insert(now);
+        for id in &targets {
+            self.followers.entry(*id).or_default().first_sent.get_or_insert(now);
         }
         let version = self.version;
-        // A node that follows no group any more has to learn that.
+        // A node that no longer follows any group still needs the updated list.
         self.followers.retain(|id, follower| {
             let exists = follower.responded.is_some_and(|at| now - at <= timeout);
-            wanted.contains(id) || (exists && follower.version != version)
+            targets.contains(id) || (exists && follower.version != version)
         });
         let list = || self.led.values().map(|led| led.group).collect();
-        let due = self.followers.iter_mut().filter(|(_, follower)| !follower.is_asked);
+        let due = self.followers.iter_mut().filter(|(_, follower)| !follower.is_in_flight);
         due.map(|(id, follower)| {
-            follower.is_asked = true;
-            (*id, Request::Beat { version, led: (follower.version != version).then(list) })
+            follower.is_in_flight = true;
+            (*id, Request::Heartbeat { version, led: (follower.version != version).then(list) })
         })
         .collect()
     }
@@ -309,15 +314,15 @@ pub(crate) async fn watch_nodes<T: Runtime>(inner: Arc<MemberState<T>>) {
     let timeout = Duration::from_millis(inner.config.election_timeout_ms_max);
     inner.heartbeats.state.lock().version = T::Rt::thread_rng().random_range(1..u64::MAX / 2);
     loop {
-        if inner.heartbeats.is_quiet() {
-            inner.heartbeats.begun.notified().await;
+        if inner.heartbeats.has_no_peers() {
+            inner.heartbeats.wakeup.notified().await;
         }
-        for (to, beat) in inner.heartbeats.next_round(T::now(), timeout) {
+        for (to, heartbeat) in inner.heartbeats.next_round(T::now(), timeout) {
             let inner = Arc::clone(&inner);
             drop(T::Rt::spawn(async move {
-                let reply = inner.call(to, Channel::Heartbeat, &beat, timeout).await;
+                let reply = inner.call(to, Channel::Heartbeat, &heartbeat, timeout).await;
                 let reply = match reply.map(Response::decode) {
-                    Ok(Ok(Response::Beat { version, busy })) => Some((version, busy)),
+                    Ok(Ok(Response::Heartbeat { version, busy })) => Some((version, busy)),
                     _ => None,
                 };
                 inner.heartbeats.record_response(to, reply, T::now());

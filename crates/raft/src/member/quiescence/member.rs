@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use rand::RngExt;
 use tokio::sync::Notify;
 
-use super::heartbeats::Agreement;
+use super::heartbeats::QuiesceStatus;
 use crate::log::Vote;
 use crate::member::state::{MemberState, Metrics, metrics};
 use crate::messages::{LedGroup, Request};
@@ -18,24 +18,24 @@ use crate::runtime::Runtime;
 use crate::{GroupId, Leadership, LogIndex, MemberId};
 
 /// A group is idle after nothing was written to it for this long.
-const IDLE_AFTER: Duration = Duration::from_secs(1);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Whether the timers of a member are stopped.
 #[derive(Default)]
 pub(crate) struct Quiescence {
     /// The leadership under which they were stopped, which may be this node's own.
-    under: Mutex<Option<Leadership>>,
-    /// Whether `under` is Some. Checked on every write.
+    idle_leadership: Mutex<Option<Leadership>>,
+    /// Whether `idle_leadership` is Some. Checked on every write.
     is_idle: AtomicBool,
     woken_at: Mutex<Option<Instant>>,
     /// Notified when the member wakes.
     pub(crate) woken: Notify,
     /// How many times the member was about to write.
     writes: AtomicU64,
-    /// Whether a read has asked for the lease since the watcher's last check.
-    is_lease_wanted: AtomicBool,
+    /// Whether a read has requested the lease since the watcher's last check.
+    is_lease_requested: AtomicBool,
     /// The last leadership for which this node started a transfer.
-    handed_over: Mutex<Option<Leadership>>,
+    transferred: Mutex<Option<Leadership>>,
 }
 
 impl Quiescence {
@@ -53,10 +53,10 @@ impl Quiescence {
 pub(crate) trait QuiescentMember: Send + Sync {
     /// Stops the timers of a follower. Returns false if it knows another leader, or has not applied all entries up to
     /// `last`.
-    fn follow(&self, leader: Leadership, last: LogIndex) -> bool;
+    fn try_quiesce(&self, leader: Leadership, last: LogIndex) -> bool;
 
     /// Returns the leadership under which the timers are stopped.
-    fn idle_under(&self) -> Option<Leadership>;
+    fn idle_leadership(&self) -> Option<Leadership>;
 
     /// Starts the timers again.
     fn wake(&self);
@@ -64,31 +64,31 @@ pub(crate) trait QuiescentMember: Send + Sync {
     /// Returns all members, with their voting status, if this node leads.
     fn led_members(&self) -> Option<Vec<(MemberId, bool)>>;
 
-    /// Starts an attempt to take over, if the node `silent` leads the group.
-    fn replace_if_led_by(self: Arc<Self>, silent: MemberId);
+    /// Campaigns if the node `silent` leads the group.
+    fn on_leader_timeout(self: Arc<Self>, silent: MemberId);
 }
 
 impl<T: Runtime> QuiescentMember for MemberState<T> {
-    fn follow(&self, leader: Leadership, last: LogIndex) -> bool {
+    fn try_quiesce(&self, leader: Leadership, last: LogIndex) -> bool {
         let now = metrics(self);
         let is_follower = matches!(now.state, ServerState::Follower | ServerState::Learner);
         let follows = is_follower && leadership(&now) == Some(leader);
-        let has_all = *self.watched.applied.borrow() >= last;
-        if !follows || !has_all {
+        let is_caught_up = *self.watched.applied.borrow() >= last;
+        if !follows || !is_caught_up {
             return false;
         }
-        if self.idle_under() != Some(leader) {
+        if self.idle_leadership() != Some(leader) {
             self.stop_timers(leader);
         }
         true
     }
 
-    fn idle_under(&self) -> Option<Leadership> {
-        *self.idle.under.lock()
+    fn idle_leadership(&self) -> Option<Leadership> {
+        *self.idle.idle_leadership.lock()
     }
 
     fn wake(&self) {
-        let was_idle = self.idle.under.lock().take().is_some();
+        let was_idle = self.idle.idle_leadership.lock().take().is_some();
         if was_idle {
             self.idle.is_idle.store(false, Ordering::SeqCst);
             *self.idle.woken_at.lock() = Some(T::now());
@@ -105,9 +105,9 @@ impl<T: Runtime> QuiescentMember for MemberState<T> {
         Some(members(&metrics(self)))
     }
 
-    fn replace_if_led_by(self: Arc<Self>, silent: MemberId) {
+    fn on_leader_timeout(self: Arc<Self>, silent: MemberId) {
         if *self.watched.leader.borrow() == Some(silent) {
-            drop(T::Rt::spawn(async move { self.replace_silent(silent).await }));
+            drop(T::Rt::spawn(async move { self.campaign_after_timeout(silent).await }));
         }
     }
 }
@@ -132,23 +132,24 @@ impl<T: Runtime> MemberState<T> {
     /// # Errors
     /// The request must be rejected: its sender asks for votes although the leader's node is alive.
     pub(crate) fn wake_for(&self, from: MemberId, request: &Request) -> Result<(), String> {
-        let Some(under) = self.idle_under() else { return Ok(()) };
+        let Some(idle_leadership) = self.idle_leadership() else { return Ok(()) };
         match request {
             Request::Vote { transfer: false, .. } | Request::PreVote { transfer: false, .. } => {
-                let leads = under.node == self.id;
-                let is_alive =
-                    leads || (under.node != from && self.heartbeats.is_alive(under.node, T::now()));
+                let leads = idle_leadership.node == self.id;
+                let is_alive = leads
+                    || (idle_leadership.node != from
+                        && self.heartbeats.is_alive(idle_leadership.node, T::now()));
                 if leads || !is_alive {
                     self.wake();
                 }
-                if is_alive { Err(format!("leader {} is alive", under.node)) } else { Ok(()) }
+                if is_alive { Err(format!("leader {} is alive", idle_leadership.node)) } else { Ok(()) }
             }
             Request::Vote { .. } | Request::PreVote { .. } | Request::Transfer { .. } => {
                 self.wake();
                 Ok(())
             }
             Request::Append { vote: Vote { leader, .. }, .. } => {
-                if *leader != under {
+                if *leader != idle_leadership {
                     self.wake();
                 }
                 Ok(())
@@ -157,36 +158,37 @@ impl<T: Runtime> MemberState<T> {
         }
     }
 
-    /// Returns how long the leader's node may be silent. The value is randomized, so that the voters of a
-    /// group do not start an election at the same moment.
-    pub(crate) fn timeout_with_leader(&self) -> Duration {
+    /// Returns a randomized election timeout, so that voters do not campaign simultaneously.
+    pub(crate) fn random_election_timeout(&self) -> Duration {
         let (min, max) = (self.config.election_timeout_ms_min, self.config.election_timeout_ms_max);
         Duration::from_millis(T::Rt::thread_rng().random_range(min..=max))
     }
 
     /// Keeps a leader from being idle, because only the heartbeats of its own group renew its lease.
-    pub(crate) fn keep_lease(&self) {
+    pub(crate) fn request_lease(&self) {
         if !self.config.leases_allowed {
             return;
         }
         // All cores read the flag for each lease read, so it is written only when it changes.
-        if !self.idle.is_lease_wanted.load(Ordering::Relaxed) {
-            self.idle.is_lease_wanted.store(true, Ordering::Relaxed);
+        if !self.idle.is_lease_requested.load(Ordering::Relaxed) {
+            self.idle.is_lease_requested.store(true, Ordering::Relaxed);
         }
-        if self.idle.is_idle() && self.idle_under().is_some_and(|under| under.node == self.id) {
+        if self.idle.is_idle()
+            && self.idle_leadership().is_some_and(|idle_leadership| idle_leadership.node == self.id)
+        {
             self.wake();
         }
     }
 
     /// Keeps the group from being idle under the current leadership, which accepts no more writes. If the
-    /// transfer fails, only the timers of the followers bring a new leader.
-    pub(crate) fn stay_awake_for_handover(&self) {
-        *self.idle.handed_over.lock() = leadership(&metrics(self));
+    /// transfer fails, only the followers' timers trigger an election.
+    pub(crate) fn stay_awake_for_transfer(&self) {
+        *self.idle.transferred.lock() = leadership(&metrics(self));
         self.idle.writes.fetch_add(1, Ordering::SeqCst);
         self.wake();
     }
 
-    /// Makes sure that this leader can write. After it was idle, openraft accepts nothing before a majority has
+    /// Ensures that this leader can write. After it was idle, openraft accepts nothing before a majority has
     /// acknowledged a heartbeat.
     pub(crate) async fn prepare_to_write(&self) {
         self.idle.writes.fetch_add(1, Ordering::SeqCst);
@@ -231,14 +233,15 @@ impl IdleDetector {
         if inner.group == GroupId::SYSTEM {
             return;
         }
-        if let Some(under) = inner.idle_under() {
-            let is_over = leadership(current) != Some(under) || current.state == ServerState::Candidate;
-            if is_over {
+        if let Some(idle_leadership) = inner.idle_leadership() {
+            let is_deposed =
+                leadership(current) != Some(idle_leadership) || current.state == ServerState::Candidate;
+            if is_deposed {
                 inner.wake();
             }
             return;
         }
-        let leads = leads.filter(|(own, _)| *inner.idle.handed_over.lock() != Some(*own));
+        let leads = leads.filter(|(own, _)| *inner.idle.transferred.lock() != Some(*own));
         let Some((leadership, has_applied_all)) = leads else {
             self.since = None;
             return inner.heartbeats.withdraw(inner.group);
@@ -247,10 +250,10 @@ impl IdleDetector {
         let is_changing = membership.get_joint_config().len() > 1 || inner.watched.change.lock().is_some();
         let (now, seen) =
             (T::now(), (*inner.watched.applied.borrow(), inner.idle.writes.load(Ordering::SeqCst)));
-        let is_busy = inner.idle.is_lease_wanted.swap(false, Ordering::Relaxed) || is_changing;
+        let is_busy = inner.idle.is_lease_requested.swap(false, Ordering::Relaxed) || is_changing;
         match self.since {
             Some((before, since)) if before == seen && has_applied_all && !is_busy => {
-                if now - since < IDLE_AFTER {
+                if now - since < IDLE_TIMEOUT {
                     return;
                 }
             }
@@ -263,21 +266,21 @@ impl IdleDetector {
         others.retain(|(id, _)| *id != inner.id);
         let led = LedGroup { group: inner.group, term: leadership.term, last: seen.0 };
         let timeout = Duration::from_millis(inner.config.election_timeout_ms_max);
-        let agreement = match others.is_empty() {
-            true => Agreement::Given,
-            false => inner.heartbeats.ask(led, others, now, timeout),
+        let status = match others.is_empty() {
+            true => QuiesceStatus::Accepted,
+            false => inner.heartbeats.request_quiescence(led, others, now, timeout),
         };
-        match agreement {
-            Agreement::Waits => {}
-            Agreement::Rejected => self.since = None,
-            Agreement::Given => inner.stop_unless_written(leadership, seen.1),
+        match status {
+            QuiesceStatus::Pending => {}
+            QuiesceStatus::Rejected => self.since = None,
+            QuiesceStatus::Accepted => inner.stop_unless_written(leadership, seen.1),
         }
     }
 }
 
 impl<T: Runtime> MemberState<T> {
-    fn stop_timers(&self, under: Leadership) {
-        *self.idle.under.lock() = Some(under);
+    fn stop_timers(&self, idle_leadership: Leadership) {
+        *self.idle.idle_leadership.lock() = Some(idle_leadership);
         self.idle.is_idle.store(true, Ordering::SeqCst);
         self.raft.runtime_config().tick(false);
     }

@@ -8,11 +8,11 @@
 //!
 //! A member wakes, which means that its timers run again:
 //!
-//! - a follower, when the leader's node falls silent or no longer lists the group, when another node leads,
-//!   or when a voter takes over;
-//! - the leader, when something is to be written, when no majority of the nodes responds, when a member
-//!   reports that it is behind, or when a node asks for votes. That node does not know the leader, and the
-//!   next heartbeat tells it.
+//! - a follower, when the leader's node stops responding or no longer lists the group, when another node
+//!   leads, or when a voter campaigns;
+//! - the leader, before a write, when no majority of the nodes responds, when a member reports that it is
+//!   behind, or when a node requests votes. That node does not know the leader, and the next heartbeat
+//!   informs it.
 //!
 //! A write wakes only the leader. Its followers keep relying on the heartbeats of its node. A leader that has
 //! started a transfer no longer lists the group, so that its followers elect another one if the transfer

@@ -17,14 +17,14 @@ fn client_keys(key: &str) -> TransactionKeys {
 }
 
 /// Returns a statement that runs a script under these keys, with this digest.
-fn keyed(
+fn keyed_statement(
     script: impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static,
     keys: TransactionKeys,
     digest: u128,
 ) -> Arc<Statement> {
-    let takes_key = keys.client.is_some();
+    let claims_key = keys.client.is_some();
     let script: Script = Box::new(move |draft, _| script(draft));
-    Arc::new(Statement { keys, takes_key, digest, ..plain_statement(script) })
+    Arc::new(Statement { keys, claims_key, digest, ..plain_statement(script) })
 }
 
 fn write(fixture: &Arc<Fixture>, statement: Arc<Statement>) -> tokio::task::JoinHandle<Reply> {
@@ -47,12 +47,12 @@ fn increment_returning(
 
 /// Returns the integer and statement digest of a replayed result.
 fn replayed_value(reply: Reply) -> (i64, u128) {
-    let Reply::Repeated(applied) = reply else { panic!("expected a replay") };
+    let Reply::Duplicate(applied) = reply else { panic!("expected a replay") };
     let stored_results = stored_results::read(&applied.stored_results).expect("valid encoding");
-    let [results_returned] = stored_results.as_slice() else { panic!("expected one statement") };
-    assert_eq!(results_returned.counters.properties_set, 1);
-    match results_returned.rows.as_ref().map(|rows| rows.values.as_slice()) {
-        Some([Value::Integer(integer)]) => (*integer, results_returned.digest),
+    let [stored] = stored_results.as_slice() else { panic!("expected one statement") };
+    assert_eq!(stored.counters.properties_set, 1);
+    match stored.rows.as_ref().map(|rows| rows.values.as_slice()) {
+        Some([Value::Integer(integer)]) => (*integer, stored.digest),
         other => panic!("unexpected rows: {other:?}"),
     }
 }
@@ -63,12 +63,14 @@ async fn a_duplicate_key_replays_the_result() {
     for keys in [forwarded(1), client_keys("order 7")] {
         let before = fixture.counter(0);
         let first = expect_response(
-            write(&fixture, keyed(increment_returning(0), keys.clone(), 5)).await.expect("task completes"),
+            write(&fixture, keyed_statement(increment_returning(0), keys.clone(), 5))
+                .await
+                .expect("task completes"),
         );
         assert!(first.outcome.is_ok());
         expect_response(fixture.write(increment(0)).await);
         for _ in 0..3 {
-            let retried = write(&fixture, keyed(increment_returning(0), keys.clone(), 6))
+            let retried = write(&fixture, keyed_statement(increment_returning(0), keys.clone(), 6))
                 .await
                 .expect("task completes");
             assert_eq!(replayed_value(retried), (before + 1, 5), "the original value and digest");
@@ -82,9 +84,9 @@ async fn a_duplicate_key_replays_the_result() {
 async fn concurrent_attempts_apply_once() {
     let fixture = Arc::new(Fixture::new(1).await);
     fixture.set_default(ProposalScript::Hold);
-    let first = write(&fixture, keyed(increment_returning(0), forwarded(1), 0));
-    fixture.until("the first to be proposed", |log| log.held.len() == 1).await;
-    let second = write(&fixture, keyed(increment_returning(0), forwarded(1), 0));
+    let first = write(&fixture, keyed_statement(increment_returning(0), forwarded(1), 0));
+    fixture.wait_until("the first to be proposed", |log| log.held.len() == 1).await;
+    let second = write(&fixture, keyed_statement(increment_returning(0), forwarded(1), 0));
     tokio::time::sleep(Duration::from_millis(50)).await;
     assert!(!second.is_finished(), "the first outcome is unknown");
     fixture.set_default(ProposalScript::Accept);
@@ -101,13 +103,14 @@ async fn a_retry_after_failover_applies_once() {
         let fixture = Arc::new(Fixture::new(1).await);
         fixture.next(&[ProposalScript::Lose]);
         // This client disconnects before the response.
-        write(&fixture, keyed(increment_returning(0), forwarded(1), 0)).abort();
-        let first = write(&fixture, keyed(increment_returning(0), forwarded(1), 0));
-        fixture.until("the proposal to be lost", |log| log.lost.len() == 1).await;
+        write(&fixture, keyed_statement(increment_returning(0), forwarded(1), 0)).abort();
+        let first = write(&fixture, keyed_statement(increment_returning(0), forwarded(1), 0));
+        fixture.wait_until("the proposal to be lost", |log| log.lost.len() == 1).await;
         first.abort();
         fixture.elect(2, Some(committed));
-        let retried =
-            write(&fixture, keyed(increment_returning(0), forwarded(1), 0)).await.expect("task completes");
+        let retried = write(&fixture, keyed_statement(increment_returning(0), forwarded(1), 0))
+            .await
+            .expect("task completes");
         match retried {
             // It was run again, by this attempt or the one before.
             Reply::Response(_) => assert!(!committed, "the lost entry had it already"),
@@ -121,7 +124,7 @@ async fn a_retry_after_failover_applies_once() {
 async fn resolve(fixture: &Fixture, sequence: u64) -> Result<bool, Rejection> {
     match fixture.writer.run(JobKind::Resolve { key: forward_key(sequence) }).await {
         Reply::Response(_) => Ok(false),
-        Reply::Repeated(applied) => Ok(!applied.is_abandoned),
+        Reply::Duplicate(applied) => Ok(!applied.is_abandoned),
         Reply::Rejected(rejection) => Err(rejection),
     }
 }
@@ -130,8 +133,8 @@ async fn resolve(fixture: &Fixture, sequence: u64) -> Result<bool, Rejection> {
 async fn a_resolved_key_cannot_take_effect_later() {
     let fixture = Arc::new(Fixture::new(1).await);
     assert_eq!(resolve(&fixture, 1).await, Ok(false), "the key is unused");
-    let late = write(&fixture, keyed(increment(0), forwarded(1), 0)).await.expect("task completes");
-    assert!(matches!(late, Reply::Repeated(applied) if applied.is_abandoned));
+    let late = write(&fixture, keyed_statement(increment(0), forwarded(1), 0)).await.expect("task completes");
+    assert!(matches!(late, Reply::Duplicate(applied) if applied.is_abandoned));
     let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
     let forward = Some(forward_key(1));
     let late = fixture.writer.run(JobKind::Commit { transaction, forward }).await;
@@ -154,10 +157,10 @@ async fn a_commit_with_a_lost_response_is_resolved() {
             async move { fixture.writer.run(JobKind::Commit { transaction, forward }).await }
         });
         if behavior == ProposalScript::Lose {
-            fixture.until("the proposal to be lost", |log| log.lost.len() == 1).await;
+            fixture.wait_until("the proposal to be lost", |log| log.lost.len() == 1).await;
             fixture.elect(2, Some(committed));
         } else {
-            fixture.until("it to be committed", |log| log.committed.len() >= 3).await;
+            fixture.wait_until("it to be committed", |log| log.committed.len() >= 3).await;
         }
         assert_eq!(resolve(&fixture, 1).await, Ok(committed));
         assert_eq!(fixture.counter(0), i64::from(committed));
@@ -173,9 +176,11 @@ async fn keys_below_the_watermark_are_rejected() {
         forward: Some(ForwardKey { node: 2, incarnation, sequence, resolved_below }),
         client: None,
     };
-    expect_response(write(&fixture, keyed(increment(0), key(7, 5, 4), 0)).await.expect("task completes"));
+    expect_response(
+        write(&fixture, keyed_statement(increment(0), key(7, 5, 4), 0)).await.expect("task completes"),
+    );
     for late in [key(7, 3, 0), key(6, 9, 0)] {
-        let reply = write(&fixture, keyed(increment(0), late, 0)).await.expect("task completes");
+        let reply = write(&fixture, keyed_statement(increment(0), late, 0)).await.expect("task completes");
         assert!(matches!(reply, Reply::Rejected(Rejection::StaleKey)));
     }
     assert_eq!(fixture.counter(0), 1);
@@ -185,15 +190,19 @@ async fn keys_below_the_watermark_are_rejected() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_no_op_claims_its_idempotency_key() {
     let fixture = Arc::new(Fixture::new(1).await);
-    let first = write(&fixture, keyed(merge(0), client_keys("k"), 1)).await.expect("task completes");
+    let first =
+        write(&fixture, keyed_statement(merge(0), client_keys("k"), 1)).await.expect("task completes");
     let index = expect_response(first).index;
-    let retried = write(&fixture, keyed(merge(9), client_keys("k"), 2)).await.expect("task completes");
-    let Reply::Repeated(applied) = retried else { panic!("expected a replay") };
+    let retried =
+        write(&fixture, keyed_statement(merge(9), client_keys("k"), 2)).await.expect("task completes");
+    let Reply::Duplicate(applied) = retried else { panic!("expected a replay") };
     assert_eq!(applied.index, index);
     assert_eq!(fixture.replica.published().view.node_count(), 1);
     // A no-op statement does not claim its forwarding key, because it is safe to rerun.
     let before = fixture.log.state.lock().committed.len();
-    expect_response(write(&fixture, keyed(merge(0), forwarded(1), 0)).await.expect("task completes"));
+    expect_response(
+        write(&fixture, keyed_statement(merge(0), forwarded(1), 0)).await.expect("task completes"),
+    );
     assert_eq!(fixture.log.state.lock().committed.len(), before, "nothing was proposed");
     fixture.check_replica();
 }
@@ -202,9 +211,10 @@ async fn a_no_op_claims_its_idempotency_key() {
 async fn a_failed_statement_leaves_its_key_free() {
     let fixture = Arc::new(Fixture::new(1).await);
     let fails = |_: &mut Draft| Err(failed(ErrorKind::ConstraintViolation, "taken"));
-    let reply = write(&fixture, keyed(fails, client_keys("k"), 1)).await.expect("task completes");
+    let reply = write(&fixture, keyed_statement(fails, client_keys("k"), 1)).await.expect("task completes");
     assert!(expect_response(reply).outcome.is_err());
-    let reply = write(&fixture, keyed(increment(0), client_keys("k"), 1)).await.expect("task completes");
+    let reply =
+        write(&fixture, keyed_statement(increment(0), client_keys("k"), 1)).await.expect("task completes");
     assert!(expect_response(reply).outcome.is_ok());
     assert_eq!(fixture.counter(0), 1);
 }
@@ -213,7 +223,7 @@ async fn a_failed_statement_leaves_its_key_free() {
 async fn open(fixture: &Fixture, key: &str, steps: u128) -> Result<Box<Transaction>, Reply> {
     let mut transaction = None;
     for digest in 0..steps {
-        let statement = keyed(increment_returning(0), client_keys(key), digest);
+        let statement = keyed_statement(increment_returning(0), client_keys(key), digest);
         match fixture.writer.run(JobKind::Step { statement, transaction }).await {
             Reply::Response(response) => transaction = response.transaction,
             other => return Err(other),
@@ -226,9 +236,9 @@ async fn open(fixture: &Fixture, key: &str, steps: u128) -> Result<Box<Transacti
 async fn a_keyed_transaction_replays_each_result() {
     let fixture = Fixture::new(1).await;
     let transaction = open(&fixture, "k", 3).await.ok().expect("unused key");
-    fixture.commit(transaction).await.expect("clean");
+    fixture.commit(transaction).await.expect("no conflict");
     assert_eq!(fixture.counter(0), 3);
-    let Err(Reply::Repeated(applied)) = open(&fixture, "k", 1).await else { panic!("expected a replay") };
+    let Err(Reply::Duplicate(applied)) = open(&fixture, "k", 1).await else { panic!("expected a replay") };
     let stored_results = stored_results::read(&applied.stored_results).expect("valid encoding");
     let reported: Vec<_> = stored_results
         .iter()
@@ -249,15 +259,16 @@ fn integer_of(value: &Value) -> i64 {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn only_one_transaction_per_key_commits() {
     let fixture = Fixture::new(2).await;
-    let reader = |draft: &mut Draft| done(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)]);
+    let reader =
+        |draft: &mut Draft| apply_effects(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)]);
     let mut open = Vec::new();
     for _ in 0..2 {
-        let statement = keyed(reader, client_keys("k"), 0);
+        let statement = keyed_statement(reader, client_keys("k"), 0);
         let reply = fixture.writer.run(JobKind::Step { statement, transaction: None }).await;
         open.push(expect_response(reply).transaction.expect("open transaction"));
     }
     let second = open.pop().expect("two items");
-    fixture.commit(open.pop().expect("one item")).await.expect("clean");
+    fixture.commit(open.pop().expect("one item")).await.expect("no conflict");
     let rejection = fixture.commit(second).await.expect_err("the key is taken");
     assert!(matches!(rejection, Rejection::Outdated(_)), "{rejection:?}: a retry replays the stored result");
     assert_eq!(fixture.replica.published().view.node_count(), 3);

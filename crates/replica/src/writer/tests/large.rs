@@ -14,7 +14,7 @@ fn create_many(parts: usize) -> impl Fn(&mut Draft) -> Result<WriteResult, Faile
             properties: vec![(KEY, text.clone())],
         };
         let nodes = (parts * PART_BYTES_MAX / 10_000) as u64;
-        done(draft, ReadSet::default(), (first..first + nodes).map(create).collect())
+        apply_effects(draft, ReadSet::default(), (first..first + nodes).map(create).collect())
     }
 }
 
@@ -61,7 +61,7 @@ async fn a_large_transaction_is_all_or_nothing_whichever_part_fails() {
                 async move { fixture.write(create_many(20)).await }
             });
             if behavior == ProposalScript::Lose {
-                fixture.until("a part to be lost", |log| log.lost.len() == 1).await;
+                fixture.wait_until("a part to be lost", |log| log.lost.len() == 1).await;
                 assert_eq!(
                     fixture.replica.published().view.node_count(),
                     0,
@@ -92,7 +92,7 @@ async fn write_large(fixture: &Fixture, explicit: bool) -> Result<(), Rejection>
     match fixture.write(create_many(20)).await {
         Reply::Response(_) => Ok(()),
         Reply::Rejected(rejection) => Err(rejection),
-        Reply::Repeated(_) => panic!("it has no key"),
+        Reply::Duplicate(_) => panic!("it has no key"),
     }
 }
 
@@ -122,7 +122,7 @@ async fn a_full_disk_rejects_a_partly_proposed_transaction() {
                     Reply::Response(_) => incremented += 1,
                     Reply::Rejected(Rejection::NoSpace(_)) => {}
                     Reply::Rejected(other) => panic!("part {at}: another writer got {other:?}"),
-                    Reply::Repeated(_) => panic!("it has no key"),
+                    Reply::Duplicate(_) => panic!("it has no key"),
                 }
             }
             fixture.set_default(ProposalScript::Accept);
@@ -162,7 +162,7 @@ async fn uncommitted_bytes_are_bounded() {
     let text = |draft: &mut Draft| {
         let properties = vec![(KEY, Value::from("x".repeat(20_000)))];
         let effect = Effect::CreateNode { id: draft.next_node_id(), labels: vec![LABEL], properties };
-        done(draft, ReadSet::default(), vec![effect])
+        apply_effects(draft, ReadSet::default(), vec![effect])
     };
     let mut writers = Vec::new();
     for _ in 0..20 {

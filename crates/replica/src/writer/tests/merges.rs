@@ -15,7 +15,7 @@ fn create_index(draft: &mut Draft) -> Result<WriteResult, Failed> {
     let (id, entity) = (draft.next_index_id(), EntityKind::Node(LABEL));
     let name = id.0.to_string().into();
     let index = IndexDefinition { id, name, kind: IndexKind::Range, entity, keys: vec![KEY], owner: None };
-    done(draft, ReadSet::default(), vec![Effect::CreateIndex(index)])
+    apply_effects(draft, ReadSet::default(), vec![Effect::CreateIndex(index)])
 }
 
 /// Starts a write on the current head. The returned closure runs it and submits it for commit.
@@ -55,7 +55,7 @@ async fn schema_changes_overtake_only_the_first_rebase_of_a_large_commit() {
     };
     let migrate = |core: &mut Core| start(core, statement(create_index))(core);
     let load = statement(|draft| {
-        done(draft, ReadSet::default(), (0..NODES).map(|id| create(NodeId(id), 0)).collect())
+        apply_effects(draft, ReadSet::default(), (0..NODES).map(|id| create(NodeId(id), 0)).collect())
     });
 
     let commit_load = start(core, load);

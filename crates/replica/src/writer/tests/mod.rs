@@ -45,7 +45,7 @@ enum ProposalScript {
     /// Rejected because the disk is full.
     RejectNoSpace,
     /// Discarded because applying it panicked.
-    RejectBroken,
+    RejectPanicked,
     /// The caller panics, and the log does not have the entry.
     Panic,
     /// The caller panics, and the entry is committed.
@@ -102,9 +102,9 @@ impl ProposalLog for FakeLog {
                 return Box::pin(async { Err(ProposeError::NotLeader { leader: Some(2) }) });
             }
             ProposalScript::RejectNoSpace => {
-                return Box::pin(async { Err(ProposeError::NoSpace("on purpose".into())) });
+                return Box::pin(async { Err(ProposeError::NoSpace("injected".into())) });
             }
-            ProposalScript::RejectBroken => {
+            ProposalScript::RejectPanicked => {
                 return Box::pin(async { Err(ProposeError::Panicked(PanicId::default())) });
             }
             ProposalScript::Panic => panic!("injected panic before the append"),
@@ -118,7 +118,7 @@ impl ProposalLog for FakeLog {
             }
             ProposalScript::Fail => {
                 state.lost.push(payload);
-                return Box::pin(async { Err(ProposeError::Fatal("on purpose".into())) });
+                return Box::pin(async { Err(ProposeError::Fatal("injected".into())) });
             }
             ProposalScript::Fence => {
                 state.leader.node += 1;
@@ -139,7 +139,7 @@ impl ProposalLog for FakeLog {
         true
     }
 
-    fn shortage(&self) -> Option<Arc<str>> {
+    fn disk_full_reason(&self) -> Option<Arc<str>> {
         None
     }
 }
@@ -189,7 +189,7 @@ impl Fixture {
             for id in 0..nodes {
                 effects.push(create(NodeId(id), 0));
             }
-            done(draft, ReadSet::default(), effects)
+            apply_effects(draft, ReadSet::default(), effects)
         });
         assert!(matches!(set_up.await, Reply::Response(_)), "the graph is set up");
         fixture
@@ -238,7 +238,7 @@ impl Fixture {
     }
 
     /// Waits until the condition holds.
-    async fn until(&self, description: &str, condition: impl Fn(&LogState) -> bool) {
+    async fn wait_until(&self, description: &str, condition: impl Fn(&LogState) -> bool) {
         let deadline = Instant::now() + Duration::from_secs(10);
         while !condition(&self.log.state.lock()) {
             assert!(Instant::now() < deadline, "waited 10 s for {description}");
@@ -259,7 +259,7 @@ impl Fixture {
         script: impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static,
     ) -> Result<Box<Transaction>, Rejection> {
         match self.writer.run(JobKind::Step { statement: statement(script), transaction }).await {
-            Reply::Repeated(_) => panic!("it has no key"),
+            Reply::Duplicate(_) => panic!("it has no key"),
             Reply::Response(response) => {
                 assert!(response.outcome.is_ok(), "the statement failed: {:?}", response.outcome.err());
                 Ok(response.transaction.expect("a successful statement returns its transaction"))
@@ -271,7 +271,7 @@ impl Fixture {
     async fn commit(&self, transaction: Box<Transaction>) -> Result<(), Rejection> {
         match self.writer.run(JobKind::Commit { transaction, forward: None }).await {
             Reply::Response(_) => Ok(()),
-            Reply::Repeated(_) => panic!("it has no key"),
+            Reply::Duplicate(_) => panic!("it has no key"),
             Reply::Rejected(rejection) => Err(rejection),
         }
     }
@@ -285,20 +285,20 @@ impl Fixture {
         let follower = ReplicaState::new();
         let mut machine = Machine::new(Arc::clone(&follower), false);
         machine.apply(self.log.state.lock().committed.clone());
-        let (here, there) = (self.replica.published(), follower.published());
-        assert_eq!(here.view.transaction_number(), there.view.transaction_number());
+        let (local, remote) = (self.replica.published(), follower.published());
+        assert_eq!(local.view.transaction_number(), remote.view.transaction_number());
         assert_eq!(
-            here.view.fingerprint(),
-            there.view.fingerprint(),
+            local.view.fingerprint(),
+            remote.view.fingerprint(),
             "leader and follower differ at the same index"
         );
-        here.view.verify().expect("the leader's graph is consistent");
+        local.view.verify().expect("the leader's graph is consistent");
         assert_eq!(*self.replica.keys.lock(), *follower.keys.lock(), "leader and follower key tables differ");
     }
 }
 
-fn bounds(uncommitted_bytes_max: usize) -> Bounds {
-    Bounds {
+fn bounds(uncommitted_bytes_max: usize) -> WriterLimits {
+    WriterLimits {
         uncommitted_bytes_max,
         entity_id_min: 0,
         retained_bytes_max: 64 << 20,
@@ -332,7 +332,7 @@ fn plain_statement(script: Script) -> Statement {
         resources: Arc::default(),
         security: samyama_exec::SecurityContext::default(),
         keys: TransactionKeys::default(),
-        takes_key: false,
+        claims_key: false,
         digest: 0,
         waits: CompletedWaits::default(),
         origin: None,
@@ -340,7 +340,7 @@ fn plain_statement(script: Script) -> Statement {
 }
 
 /// Applies effects to the draft, as a plan would.
-fn done(draft: &mut Draft, reads: ReadSet, effects: Vec<Effect>) -> Result<WriteResult, Failed> {
+fn apply_effects(draft: &mut Draft, reads: ReadSet, effects: Vec<Effect>) -> Result<WriteResult, Failed> {
     for effect in &effects {
         if let Err(error) = draft.apply(effect) {
             return Err(failed(ErrorKind::ConstraintViolation, &error.to_string()));
@@ -375,7 +375,7 @@ fn increment(node: u64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + 
     move |draft| {
         let id = NodeId(node);
         let value = Value::Integer(integer(draft, id) + 1);
-        done(
+        apply_effects(
             draft,
             reads([Read::ForUpdate(Entity::Node(id))]),
             vec![Effect::SetNodeProperty { id, key: KEY, value }],
@@ -387,7 +387,7 @@ fn increment(node: u64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + 
 fn create_node(value: i64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static {
     move |draft| {
         let id = draft.next_node_id();
-        done(draft, ReadSet::default(), vec![create(id, value)])
+        apply_effects(draft, ReadSet::default(), vec![create(id, value)])
     }
 }
 
@@ -401,14 +401,14 @@ fn merge(value: i64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Sen
         draft.nodes_with_label_from(LABEL, NodeId(0), usize::MAX, &mut nodes);
         let found = nodes.iter().any(|id| integer(draft, *id) == value);
         let effects = if found { Vec::new() } else { vec![create(draft.next_node_id(), value)] };
-        done(draft, reads([read]), effects)
+        apply_effects(draft, reads([read]), effects)
     }
 }
 
 fn expect_response(reply: Reply) -> Box<JobResponse> {
     match reply {
         Reply::Response(response) => response,
-        Reply::Repeated(_) => panic!("it has no key"),
+        Reply::Duplicate(_) => panic!("it has no key"),
         Reply::Rejected(rejection) => panic!("rejected: {rejection:?}"),
     }
 }

@@ -13,9 +13,9 @@ enum EntryOutcome {
     /// It is in the log of a later leader.
     Committed,
     /// It is not in the log of a later leader.
-    Gone,
+    Discarded,
     /// This node never learns of a later leader.
-    Silence,
+    Unknown,
 }
 
 /// The outcome reported to the client.
@@ -37,64 +37,64 @@ const TABLE: [(ProposalScript, EntryOutcome, ClientOutcome, ClientOutcome); 20] 
     // snapshot.
     (
         ProposalScript::Reject,
-        EntryOutcome::Gone,
+        EntryOutcome::Discarded,
         ClientOutcome::Done,
         ClientOutcome::Failed(codes::LEASE_EXPIRED),
     ),
     (
         ProposalScript::Reject,
-        EntryOutcome::Silence,
+        EntryOutcome::Unknown,
         ClientOutcome::Done,
         ClientOutcome::Failed(codes::LEASE_EXPIRED),
     ),
     (
         ProposalScript::RejectNotLeader,
-        EntryOutcome::Gone,
+        EntryOutcome::Discarded,
         ClientOutcome::Done,
         ClientOutcome::Failed(codes::LEASE_EXPIRED),
     ),
     (
         ProposalScript::RejectNotLeader,
-        EntryOutcome::Silence,
+        EntryOutcome::Unknown,
         ClientOutcome::Done,
         ClientOutcome::Failed(codes::LEASE_EXPIRED),
     ),
     // It would be rejected again, so the client must back off.
     (
         ProposalScript::RejectNoSpace,
-        EntryOutcome::Gone,
+        EntryOutcome::Discarded,
         ClientOutcome::Failed(codes::UNAVAILABLE),
         ClientOutcome::Failed(codes::UNAVAILABLE),
     ),
     (
         ProposalScript::RejectNoSpace,
-        EntryOutcome::Silence,
+        EntryOutcome::Unknown,
         ClientOutcome::Failed(codes::UNAVAILABLE),
         ClientOutcome::Failed(codes::UNAVAILABLE),
     ),
     // Discarded because of a bug, which would happen again.
     (
-        ProposalScript::RejectBroken,
-        EntryOutcome::Gone,
+        ProposalScript::RejectPanicked,
+        EntryOutcome::Discarded,
         ClientOutcome::Failed(codes::UNKNOWN_ERROR),
         ClientOutcome::Failed(codes::UNKNOWN_ERROR),
     ),
     (
-        ProposalScript::RejectBroken,
-        EntryOutcome::Silence,
+        ProposalScript::RejectPanicked,
+        EntryOutcome::Unknown,
         ClientOutcome::Failed(codes::UNKNOWN_ERROR),
         ClientOutcome::Failed(codes::UNKNOWN_ERROR),
     ),
     // Committed but fenced, so every node ignores it.
     (
         ProposalScript::Fence,
-        EntryOutcome::Gone,
+        EntryOutcome::Discarded,
         ClientOutcome::Done,
         ClientOutcome::Failed(codes::LEASE_EXPIRED),
     ),
     (
         ProposalScript::Fence,
-        EntryOutcome::Silence,
+        EntryOutcome::Unknown,
         ClientOutcome::Done,
         ClientOutcome::Failed(codes::LEASE_EXPIRED),
     ),
@@ -102,13 +102,13 @@ const TABLE: [(ProposalScript, EntryOutcome, ClientOutcome, ClientOutcome); 20] 
     (ProposalScript::Lose, EntryOutcome::Committed, ClientOutcome::Done, ClientOutcome::Done),
     (
         ProposalScript::Lose,
-        EntryOutcome::Gone,
+        EntryOutcome::Discarded,
         ClientOutcome::Done,
         ClientOutcome::Failed(codes::LEASE_EXPIRED),
     ),
     (
         ProposalScript::Lose,
-        EntryOutcome::Silence,
+        EntryOutcome::Unknown,
         ClientOutcome::Failed(codes::COMMIT_FAILED),
         ClientOutcome::Failed(codes::COMMIT_FAILED),
     ),
@@ -116,13 +116,13 @@ const TABLE: [(ProposalScript, EntryOutcome, ClientOutcome, ClientOutcome); 20] 
     (ProposalScript::Fail, EntryOutcome::Committed, ClientOutcome::Done, ClientOutcome::Done),
     (
         ProposalScript::Fail,
-        EntryOutcome::Gone,
+        EntryOutcome::Discarded,
         ClientOutcome::Done,
         ClientOutcome::Failed(codes::LEASE_EXPIRED),
     ),
     (
         ProposalScript::Fail,
-        EntryOutcome::Silence,
+        EntryOutcome::Unknown,
         ClientOutcome::Failed(codes::COMMIT_FAILED),
         ClientOutcome::Failed(codes::COMMIT_FAILED),
     ),
@@ -130,13 +130,13 @@ const TABLE: [(ProposalScript, EntryOutcome, ClientOutcome, ClientOutcome); 20] 
     (ProposalScript::Hold, EntryOutcome::Committed, ClientOutcome::Done, ClientOutcome::Done),
     (
         ProposalScript::Hold,
-        EntryOutcome::Gone,
+        EntryOutcome::Discarded,
         ClientOutcome::Done,
         ClientOutcome::Failed(codes::LEASE_EXPIRED),
     ),
     (
         ProposalScript::Hold,
-        EntryOutcome::Silence,
+        EntryOutcome::Unknown,
         ClientOutcome::Failed(codes::COMMIT_FAILED),
         ClientOutcome::Failed(codes::COMMIT_FAILED),
     ),
@@ -148,19 +148,19 @@ fn the_table_covers_every_proposal_error() {
         ProposeError::NotLeader { .. } => ProposalScript::RejectNotLeader,
         ProposeError::NoQuorum => ProposalScript::Reject,
         ProposeError::NoSpace(_) => ProposalScript::RejectNoSpace,
-        ProposeError::Panicked(_) => ProposalScript::RejectBroken,
+        ProposeError::Panicked(_) => ProposalScript::RejectPanicked,
         ProposeError::Unknown => ProposalScript::Lose,
         ProposeError::Fatal(_) => ProposalScript::Fail,
     };
     for error in [
         ProposeError::NotLeader { leader: None },
         ProposeError::NoQuorum,
-        ProposeError::NoSpace("on purpose".into()),
+        ProposeError::NoSpace("injected".into()),
         ProposeError::Panicked(PanicId::default()),
         ProposeError::Unknown,
         ProposeError::Fatal(String::new()),
     ] {
-        let rows = TABLE.iter().filter(|(ends, ..)| *ends == behavior(&error)).count();
+        let rows = TABLE.iter().filter(|(script, ..)| *script == behavior(&error)).count();
         let is_appended = matches!(error, ProposeError::Unknown | ProposeError::Fatal(_));
         assert_eq!(rows, if is_appended { 3 } else { 2 }, "{error:?}");
     }
@@ -168,7 +168,7 @@ fn the_table_covers_every_proposal_error() {
 
 #[tokio::test(start_paused = true)]
 async fn reported_outcomes_are_accurate() {
-    for (behavior, then, write_outcome, commit_outcome) in TABLE {
+    for (behavior, eventual, write_outcome, commit_outcome) in TABLE {
         for is_commit in [false, true] {
             let fixture = Arc::new(Fixture::new(1).await);
             let transaction = if is_commit { fixture.step(None, increment(0)).await.ok() } else { None };
@@ -181,29 +181,31 @@ async fn reported_outcomes_are_accurate() {
                 let fixture = Arc::clone(&fixture);
                 async move { fixture.writer.run(kind).await }
             });
-            fixture.until("it to be proposed", |log| log.behaviors.is_empty()).await;
+            fixture.wait_until("it to be proposed", |log| log.behaviors.is_empty()).await;
             tokio::time::sleep(Duration::from_millis(1)).await;
-            after(&fixture, behavior, then);
+            resolve_entry(&fixture, behavior, eventual);
             let reported = match client.await.expect("task completes") {
                 Reply::Response(response) if response.outcome.is_ok() => ClientOutcome::Done,
                 Reply::Rejected(rejection) => ClientOutcome::Failed(code_of(&rejection)),
                 _ => panic!("neither completed nor rejected"),
             };
             let description =
-                format!("{} {behavior:?}, then {then:?}", if is_commit { "COMMIT" } else { "a write" });
+                format!("{} {behavior:?}, then {eventual:?}", if is_commit { "COMMIT" } else { "a write" });
             assert_eq!(reported, if is_commit { commit_outcome } else { write_outcome }, "{description}");
             let count = fixture.counter(0);
             match reported {
-                ClientOutcome::Done => assert_eq!(count, 1, "{description}: acknowledged, and there"),
+                ClientOutcome::Done => {
+                    assert_eq!(count, 1, "{description}: an acknowledged write is missing")
+                }
                 ClientOutcome::Failed(code) if is_retried(code) => {
                     assert_eq!(count, 0, "{description}: a driver would retry a committed write");
-                    assert_ne!(then, EntryOutcome::Committed, "{description}: may still commit");
+                    assert_ne!(eventual, EntryOutcome::Committed, "{description}: may still commit");
                 }
                 ClientOutcome::Failed(codes::UNKNOWN_ERROR) => {
-                    assert_eq!(count, 0, "{description}: it is there")
+                    assert_eq!(count, 0, "{description}: a failed write was applied")
                 }
                 ClientOutcome::Failed(_) => {
-                    assert_eq!(then, EntryOutcome::Silence, "{description}: the outcome cannot be known")
+                    assert_eq!(eventual, EntryOutcome::Unknown, "{description}: the outcome cannot be known")
                 }
             }
             fixture.check_replica();
@@ -212,14 +214,14 @@ async fn reported_outcomes_are_accurate() {
 }
 
 /// Simulates the entry's eventual outcome.
-fn after(fixture: &Fixture, behavior: ProposalScript, then: EntryOutcome) {
-    match (behavior, then) {
+fn resolve_entry(fixture: &Fixture, behavior: ProposalScript, eventual: EntryOutcome) {
+    match (behavior, eventual) {
         (ProposalScript::Accept, _) => {}
         (_, EntryOutcome::Committed) => fixture.elect(2, Some(true)),
-        (_, EntryOutcome::Gone) => fixture.elect(2, Some(false)),
+        (_, EntryOutcome::Discarded) => fixture.elect(2, Some(false)),
         // A fenced entry took no effect, so the next leadership of this node can run its statements again.
-        (ProposalScript::Fence, EntryOutcome::Silence) => fixture.elect(2, None),
-        (_, EntryOutcome::Silence) => {
+        (ProposalScript::Fence, EntryOutcome::Unknown) => fixture.elect(2, None),
+        (_, EntryOutcome::Unknown) => {
             let mut state = fixture.log.state.lock();
             let leader = state.leader;
             let index = state.index;
@@ -231,7 +233,7 @@ fn after(fixture: &Fixture, behavior: ProposalScript, then: EntryOutcome) {
                 ProposalScript::Reject
                     | ProposalScript::RejectNotLeader
                     | ProposalScript::RejectNoSpace
-                    | ProposalScript::RejectBroken
+                    | ProposalScript::RejectPanicked
             ) {
                 fixture.log.ready.send_replace(Some((leader, index)));
             }

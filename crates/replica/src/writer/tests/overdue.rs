@@ -8,7 +8,7 @@ async fn partitioned_leader() -> (Arc<Fixture>, tokio::task::JoinHandle<Reply>) 
     let fixture = Arc::new(Fixture::new(2).await);
     fixture.set_default(ProposalScript::Hold);
     let first = spawn_job(&fixture, JobKind::Write { statement: statement(increment(0)) });
-    fixture.until("it to be proposed", |log| log.held.len() == 1).await;
+    fixture.wait_until("it to be proposed", |log| log.held.len() == 1).await;
     (fixture, first)
 }
 
@@ -20,7 +20,7 @@ fn spawn_job(fixture: &Arc<Fixture>, kind: JobKind) -> tokio::task::JoinHandle<R
 async fn expect_rejection(client: tokio::task::JoinHandle<Reply>) -> Rejection {
     match client.await.expect("task completes") {
         Reply::Rejected(rejection) => rejection,
-        Reply::Response(_) | Reply::Repeated(_) => panic!("nothing was committed yet"),
+        Reply::Response(_) | Reply::Duplicate(_) => panic!("nothing was committed yet"),
     }
 }
 
@@ -37,17 +37,17 @@ async fn assert_recovers(fixture: &Fixture, counts: (i64, i64)) {
 #[tokio::test(start_paused = true)]
 async fn a_commit_timeout_reports_an_unknown_outcome() {
     let (fixture, first) = partitioned_leader().await;
-    let began = tokio::time::Instant::now();
+    let started = tokio::time::Instant::now();
     assert_eq!(expect_rejection(first).await, Rejection::Unknown);
-    let waited = began.elapsed();
+    let waited = started.elapsed();
     assert!(waited <= COMMIT_TIMEOUT + 2 * WRITER_TICK, "{waited:?}");
     // No other write runs while the outcome is unknown, but none waits forever.
-    let began = tokio::time::Instant::now();
+    let started = tokio::time::Instant::now();
     assert!(matches!(fixture.write(increment(1)).await, Reply::Rejected(Rejection::NotLeader)));
-    let waited = began.elapsed();
+    let waited = started.elapsed();
     assert!(waited <= LEADER_WAIT + 2 * WRITER_TICK, "{waited:?}");
     assert_eq!(fixture.log.state.lock().held.len(), 1, "nothing was proposed on top of it");
-    // The entry is committed after all.
+    // The entry eventually commits.
     fixture.release();
     assert_recovers(&fixture, (1, 0)).await;
 }
@@ -86,7 +86,7 @@ async fn an_outcome_known_at_the_timeout_is_reported() {
         tokio::time::sleep(COMMIT_TIMEOUT + WRITER_TICK).await;
         let reported = first.await.expect("task completes");
         match is_committed {
-            true => assert!(expect_response(reported).proven),
+            true => assert!(expect_response(reported).is_leader_confirmed),
             // The writer would rerun it, but there is no leader.
             false => assert!(matches!(reported, Reply::Rejected(Rejection::NotLeader))),
         }
@@ -103,7 +103,7 @@ async fn open_transactions_abort_with_their_epoch() {
     let open = fixture.step(None, increment(1)).await.expect("runs");
     fixture.set_default(ProposalScript::Hold);
     let commit = spawn_job(&fixture, JobKind::Commit { transaction: committing, forward: None });
-    fixture.until("it to be proposed", |log| log.held.len() == 1).await;
+    fixture.wait_until("it to be proposed", |log| log.held.len() == 1).await;
     let step =
         spawn_job(&fixture, JobKind::Step { statement: statement(increment(1)), transaction: Some(open) });
     assert_eq!(expect_rejection(commit).await, Rejection::Unknown);
@@ -117,13 +117,13 @@ async fn open_transactions_abort_with_their_epoch() {
 async fn a_rejection_does_not_wait_for_earlier_proposals() {
     let (fixture, first) = partitioned_leader().await;
     fixture.set_default(ProposalScript::Reject);
-    let began = tokio::time::Instant::now();
+    let started = tokio::time::Instant::now();
     let second = spawn_job(&fixture, JobKind::Write { statement: statement(increment(1)) });
     assert_eq!(expect_rejection(second).await, Rejection::NotLeader);
-    assert!(began.elapsed() < COMMIT_TIMEOUT);
+    assert!(started.elapsed() < COMMIT_TIMEOUT);
     assert!(!first.is_finished(), "the first may still commit");
     fixture.release();
-    assert!(expect_response(first.await.expect("task completes")).proven);
+    assert!(expect_response(first.await.expect("task completes")).is_leader_confirmed);
     assert_recovers(&fixture, (1, 0)).await;
 }
 
@@ -140,7 +140,7 @@ async fn in_flight_parts_time_out() {
             statement: statement(move |draft: &mut Draft| {
                 let id = draft.next_node_id();
                 let properties = vec![(KEY, text.clone())];
-                done(
+                apply_effects(
                     draft,
                     ReadSet::default(),
                     vec![Effect::CreateNode { id, labels: vec![LABEL], properties }],
@@ -148,7 +148,7 @@ async fn in_flight_parts_time_out() {
             }),
         },
     );
-    fixture.until("the first parts", |log| log.held.len() == crate::limits::PARTS_IN_FLIGHT_MAX).await;
+    fixture.wait_until("the first parts", |log| log.held.len() == crate::limits::PARTS_IN_FLIGHT_MAX).await;
     let queued = spawn_job(&fixture, JobKind::Write { statement: statement(increment(0)) });
     assert_eq!(expect_rejection(large).await, Rejection::NotLeader);
     assert_eq!(expect_rejection(queued).await, Rejection::NotLeader);

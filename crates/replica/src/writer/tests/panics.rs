@@ -8,13 +8,13 @@ use super::*;
 fn code_of(reply: Reply) -> &'static str {
     match reply {
         Reply::Response(response) => response.outcome.err().map_or("done", |error| error.code),
-        Reply::Repeated(_) | Reply::Rejected(_) => panic!("a panic becomes a statement error"),
+        Reply::Duplicate(_) | Reply::Rejected(_) => panic!("a panic becomes a statement error"),
     }
 }
 
 /// Panics after partially modifying the draft.
-fn broken(draft: &mut Draft) -> Result<WriteResult, Failed> {
-    done(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)])?;
+fn panic_midway(draft: &mut Draft) -> Result<WriteResult, Failed> {
+    apply_effects(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)])?;
     panic!("injected statement panic")
 }
 
@@ -23,7 +23,7 @@ async fn a_statement_panic_changes_nothing_and_the_writer_continues() {
     let fixture = Fixture::new(1).await;
     let (before, epochs) = (fixture.replica.published().view.fingerprint(), epochs(&fixture));
     for _ in 0..3 {
-        assert_eq!(code_of(fixture.write(broken).await), codes::UNKNOWN_ERROR);
+        assert_eq!(code_of(fixture.write(panic_midway).await), codes::UNKNOWN_ERROR);
     }
     assert_eq!(fixture.replica.published().view.fingerprint(), before);
     expect_response(fixture.write(increment(0)).await);
@@ -36,7 +36,7 @@ async fn pool_panics_are_handled_like_inline_panics() {
     let fixture = Fixture::new(1).await;
     let statement = timed_statement(Box::new(|draft, budget| match budget {
         Some(_) => Err(failed(ErrorKind::BudgetSpent, "too long")),
-        None => broken(draft),
+        None => panic_midway(draft),
     }));
     assert_eq!(code_of(fixture.writer.run(JobKind::Write { statement }).await), codes::UNKNOWN_ERROR);
     expect_response(fixture.write(increment(0)).await);
@@ -53,7 +53,7 @@ async fn a_statement_panic_releases_locks() {
         async move { fixture.write(increment(0)).await }
     });
     tokio::task::yield_now().await;
-    let step = JobKind::Step { statement: statement(broken), transaction: Some(transaction) };
+    let step = JobKind::Step { statement: statement(panic_midway), transaction: Some(transaction) };
     let ended = expect_response(fixture.writer.run(step).await);
     assert!(ended.outcome.is_err() && ended.transaction.is_none());
     expect_response(other.await.expect("task completes"));

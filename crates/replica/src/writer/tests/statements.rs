@@ -30,12 +30,12 @@ async fn responses_wait_until_their_dependencies_are_applied() {
         tokio::spawn(async move { fixture.writer.run(JobKind::Write { statement }).await })
     };
     let write = spawn(Box::new(|draft, _| increment(0)(draft)));
-    fixture.until("the write to be proposed", |log| log.held.len() == 1).await;
+    fixture.wait_until("the write to be proposed", |log| log.held.len() == 1).await;
     // This statement reads the write and changes nothing. Both it and the failing statement must wait for the
     // write to commit.
     let read = spawn(Box::new(|draft, _| {
         assert_eq!(integer(draft, NodeId(0)), 1, "it runs on the head");
-        done(draft, ReadSet::default(), Vec::new())
+        apply_effects(draft, ReadSet::default(), Vec::new())
     }));
     let violation = spawn(Box::new(|_, _| Err(failed(ErrorKind::ConstraintViolation, "taken"))));
     tokio::time::sleep(Duration::from_millis(100)).await;
@@ -46,7 +46,7 @@ async fn responses_wait_until_their_dependencies_are_applied() {
     fixture.release();
     let index = expect_response(write.await.expect("task completes")).index;
     let read = expect_response(read.await.expect("task completes"));
-    assert!(read.proven && read.index >= index, "it waited for the commit of what it saw");
+    assert!(read.is_leader_confirmed && read.index >= index, "it waited for the commit of what it saw");
     assert!(expect_response(violation.await.expect("task completes")).outcome.is_err());
 }
 
@@ -66,7 +66,7 @@ async fn a_rejected_proposal_invalidates_its_successors() {
             let fixture = Arc::clone(&fixture);
             async move { fixture.write(increment(0)).await }
         }));
-        fixture.until("it to be proposed", |log| log.behaviors.len() == left).await;
+        fixture.wait_until("it to be proposed", |log| log.behaviors.len() == left).await;
     }
     assert!(writers.iter().all(|writer| !writer.is_finished()), "the first is not committed");
     fixture.release();
@@ -83,7 +83,7 @@ async fn outcomes(receivers: job::Receivers) -> Vec<Result<bool, Rejection>> {
     for receiver in receivers {
         all.push(match receiver.await.expect("every statement has a reply") {
             Reply::Response(response) => Ok(response.outcome.is_ok()),
-            Reply::Repeated(_) => panic!("they have no keys"),
+            Reply::Duplicate(_) => panic!("they have no keys"),
             Reply::Rejected(rejection) => Err(rejection),
         });
     }
@@ -95,7 +95,7 @@ async fn pipelined_statements_share_an_entry() {
     let fixture = Fixture::new(1).await;
     let before = fixture.log.state.lock().committed.len();
     let statements = (0..16).map(|_| statement(increment(0))).collect();
-    let all = outcomes(fixture.writer.run_in_order(statements)).await;
+    let all = outcomes(fixture.writer.run_pipelined(statements)).await;
     assert_eq!(all, vec![Ok(true); 16]);
     assert_eq!(fixture.counter(0), 16);
     let entries = fixture.log.state.lock().committed.len() - before;
@@ -108,10 +108,10 @@ async fn statements_pipelined_after_a_failure_do_not_run() {
     let fixture = Fixture::new(1).await;
     let fails = statement(|draft: &mut Draft| {
         draft.apply(&create(draft.next_node_id(), 9)).expect("within the size limit");
-        Err(failed(ErrorKind::ConstraintViolation, "on purpose"))
+        Err(failed(ErrorKind::ConstraintViolation, "injected"))
     });
     let statements = vec![statement(increment(0)), fails, statement(increment(0)), statement(increment(0))];
-    let all = outcomes(fixture.writer.run_in_order(statements)).await;
+    let all = outcomes(fixture.writer.run_pipelined(statements)).await;
     assert_eq!(all, [Ok(true), Ok(false), Err(Rejection::Skipped), Err(Rejection::Skipped)]);
     assert_eq!(fixture.counter(0), 1, "only writes before the failure took effect");
     // A statement that moves to the pool has not failed, but its successor must still be resubmitted.
@@ -119,7 +119,7 @@ async fn statements_pipelined_after_a_failure_do_not_run() {
         Some(_) => Err(failed(ErrorKind::BudgetSpent, "too long")),
         None => increment(0)(draft),
     }));
-    let all = outcomes(fixture.writer.run_in_order(vec![long, statement(increment(0))])).await;
+    let all = outcomes(fixture.writer.run_pipelined(vec![long, statement(increment(0))])).await;
     assert_eq!(all, [Ok(true), Err(Rejection::Skipped)]);
     assert_eq!(fixture.counter(0), 2);
     fixture.check_replica();
@@ -131,9 +131,9 @@ async fn the_writer_never_reruns_pipelined_successors() {
         let fixture = Arc::new(Fixture::new(1).await);
         fixture.next(&[behavior]);
         let statements = vec![statement(increment(0)), statement(increment(0))];
-        let receivers = fixture.writer.run_in_order(statements);
+        let receivers = fixture.writer.run_pipelined(statements);
         if behavior == ProposalScript::Lose {
-            fixture.until("the proposal to be lost", |log| log.lost.len() == 1).await;
+            fixture.wait_until("the proposal to be lost", |log| log.lost.len() == 1).await;
             fixture.elect(2, Some(false));
         }
         let all = outcomes(receivers).await;
@@ -155,12 +155,12 @@ async fn a_no_op_write_is_not_rerun_after_its_successors() {
     let late = || {
         statement(|draft: &mut Draft| match integer(draft, NodeId(0)) {
             2 => increment(0)(draft),
-            _ => done(draft, ReadSet::default(), Vec::new()),
+            _ => apply_effects(draft, ReadSet::default(), Vec::new()),
         })
     };
     let receivers =
-        fixture.writer.run_in_order(vec![late(), statement(increment(0)), late(), statement(increment(0))]);
-    fixture.until("the proposal to be lost", |log| log.lost.len() == 1).await;
+        fixture.writer.run_pipelined(vec![late(), statement(increment(0)), late(), statement(increment(0))]);
+    fixture.wait_until("the proposal to be lost", |log| log.lost.len() == 1).await;
     fixture.elect(2, Some(true));
     assert_eq!(outcomes(receivers).await, [Ok(true), Ok(true), Ok(true), Ok(true)]);
     assert_eq!(fixture.counter(0), 2);
@@ -176,7 +176,7 @@ async fn an_unknown_outcome_is_resolved() {
             let fixture = Arc::clone(&fixture);
             async move { fixture.write(increment(0)).await }
         });
-        fixture.until("the proposal to be lost", |log| log.lost.len() == 1).await;
+        fixture.wait_until("the proposal to be lost", |log| log.lost.len() == 1).await;
         fixture.elect(2, Some(committed));
         expect_response(write.await.expect("task completes"));
         assert_eq!(
@@ -204,7 +204,7 @@ async fn an_unresolvable_outcome_is_reported_as_unknown() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn single_statement_transactions_on_one_counter_take_turns() {
+async fn single_statement_transactions_on_one_counter_are_serialized() {
     let fixture = Arc::new(Fixture::new(1).await);
     let clients: Vec<_> = (0..64)
         .map(|_| {
@@ -274,9 +274,9 @@ async fn ids_returned_by_a_transaction_remain_valid() {
     let transaction =
         fixture.step(Some(transaction), create_node(11)).await.expect("nothing it read has changed");
     expect_response(fixture.write(create_node(21)).await);
-    let submit_error = fixture.step(None, create_node(30)).await.expect("no conflict");
-    fixture.commit(transaction).await.expect("clean");
-    fixture.writer.end(submit_error.id());
+    let abandoned = fixture.step(None, create_node(30)).await.expect("no conflict");
+    fixture.commit(transaction).await.expect("no conflict");
+    fixture.writer.end(abandoned.id());
     expect_response(fixture.write(create_node(22)).await);
     let view = fixture.replica.published().view.clone();
     let found: Vec<(u64, i64)> = (0..7)
@@ -294,7 +294,8 @@ async fn ids_returned_by_a_transaction_remain_valid() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn invalidated_reads_abort_the_transaction() {
     let fixture = Fixture::new(2).await;
-    let reader = |draft: &mut Draft| done(draft, reads([Read::Content(Entity::Node(NodeId(0)))]), Vec::new());
+    let reader =
+        |draft: &mut Draft| apply_effects(draft, reads([Read::Content(Entity::Node(NodeId(0)))]), Vec::new());
     let transaction = fixture.step(None, reader).await.expect("no conflict");
     expect_response(fixture.write(increment(0)).await);
     let rejection =
@@ -305,7 +306,7 @@ async fn invalidated_reads_abort_the_transaction() {
     let transaction = fixture.step(None, reader).await.expect("no conflict");
     expect_response(fixture.write(increment(1)).await);
     let transaction = fixture.step(Some(transaction), increment(1)).await.expect("node 0 is unchanged");
-    fixture.commit(transaction).await.expect("clean");
+    fixture.commit(transaction).await.expect("no conflict");
     assert_eq!(fixture.counter(1), 2);
 }
 
@@ -322,7 +323,7 @@ async fn a_deadlock_aborts_one_transaction() {
     let rejection = fixture.step(Some(second), increment(0)).await.err().expect("deadlock");
     assert_eq!(rejection, Rejection::Deadlock);
     let first = waiting.await.expect("task completes").expect("no longer blocked");
-    fixture.commit(first).await.expect("clean");
+    fixture.commit(first).await.expect("no conflict");
     assert_eq!((fixture.counter(0), fixture.counter(1)), (1, 1));
 }
 
@@ -339,13 +340,13 @@ async fn a_transaction_ends_with_its_leadership() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_failed_statement_leaves_nothing() {
+async fn a_failed_statement_has_no_effect() {
     let fixture = Fixture::new(1).await;
     let before = fixture.replica.published().view.fingerprint();
     for _ in 0..3 {
         let reply = fixture.write(|draft| {
-            done(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)])?;
-            Err(failed(ErrorKind::Query, "half way"))
+            apply_effects(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)])?;
+            Err(failed(ErrorKind::Query, "midway"))
         });
         assert!(expect_response(reply.await).outcome.is_err());
     }
@@ -361,14 +362,14 @@ async fn a_long_statement_commits_from_the_pool() {
     // This takes too long for the writer. On the pool it is slow enough for other writes to interleave.
     let slow = timed_statement(Box::new(|draft, budget| {
         if budget.is_some() {
-            done(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)])?;
+            apply_effects(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)])?;
             return Err(failed(ErrorKind::BudgetSpent, "too long"));
         }
         std::thread::sleep(Duration::from_millis(30));
         let id = draft.next_node_id();
         let value = Value::Integer(integer(draft, NodeId(0)) + 100);
         let effects = vec![create(id, 7), Effect::SetNodeProperty { id: NodeId(0), key: KEY, value }];
-        done(draft, reads([Read::Content(Entity::Node(NodeId(0)))]), effects)
+        apply_effects(draft, reads([Read::Content(Entity::Node(NodeId(0)))]), effects)
     }));
     let long = tokio::spawn({
         let fixture = Arc::clone(&fixture);
@@ -398,7 +399,7 @@ async fn a_closed_session_releases_its_locks() {
     parked.abort();
     fixture.writer.end(transaction.id());
     let next = fixture.step(None, increment(0)).await.expect("the counter is unlocked");
-    fixture.commit(next).await.expect("clean");
+    fixture.commit(next).await.expect("no conflict");
     assert_eq!(fixture.counter(0), 1);
 }
 
@@ -420,11 +421,11 @@ async fn a_long_transaction_locks_only_its_lookups() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn new_names_do_not_make_their_own_transaction_stale() {
+async fn new_tokens_do_not_invalidate_their_own_transaction() {
     let fixture = Fixture::new(0).await;
     let name_and_create = |draft: &mut Draft| {
         let name = Effect::CreateToken { kind: TokenKind::PropertyKey, id: 1, name: Arc::from("new") };
-        done(draft, reads([Read::AllNodes]), vec![name, create(draft.next_node_id(), 1)])
+        apply_effects(draft, reads([Read::AllNodes]), vec![name, create(draft.next_node_id(), 1)])
     };
     let transaction = fixture.step(None, name_and_create).await.expect("no conflict");
     assert!(
@@ -434,10 +435,10 @@ async fn new_names_do_not_make_their_own_transaction_stale() {
     fixture.commit(transaction).await.expect("only its own tokens were committed");
     let retried = |draft: &mut Draft| {
         let name = Effect::CreateToken { kind: TokenKind::PropertyKey, id: 2, name: Arc::from("newer") };
-        done(draft, reads([Read::AllNodes]), vec![name, create(draft.next_node_id(), 1)])
+        apply_effects(draft, reads([Read::AllNodes]), vec![name, create(draft.next_node_id(), 1)])
     };
-    let submit_error = fixture.step(None, retried).await.expect("no conflict");
-    fixture.writer.end(submit_error.id());
+    let abandoned = fixture.step(None, retried).await.expect("no conflict");
+    fixture.writer.end(abandoned.id());
     expect_response(fixture.write(create_node(2)).await);
     let view = fixture.replica.published().view.clone();
     assert!(
@@ -450,12 +451,12 @@ async fn new_names_do_not_make_their_own_transaction_stale() {
 /// Whether a write moves to the pool depends on the speed of the machine, but its transaction number must
 /// not.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_write_on_the_pool_is_one_transaction_with_its_new_names() {
+async fn a_pool_write_commits_its_new_tokens_in_the_same_transaction() {
     for other_writes in [0, 1] {
         let fixture = Arc::new(Fixture::new(1).await);
         let before = fixture.replica.published().view.transaction_number();
         let on_pool = Arc::new(std::sync::Barrier::new(2));
-        let meet = || {
+        let rendezvous = || {
             let on_pool = Arc::clone(&on_pool);
             tokio::task::spawn_blocking(move || on_pool.wait())
         };
@@ -469,18 +470,18 @@ async fn a_write_on_the_pool_is_one_transaction_with_its_new_names() {
                 on_pool.wait();
                 let name =
                     Effect::CreateToken { kind: TokenKind::PropertyKey, id: 1, name: Arc::from("new") };
-                done(draft, ReadSet::default(), vec![name, create(draft.next_node_id(), 1)])
+                apply_effects(draft, ReadSet::default(), vec![name, create(draft.next_node_id(), 1)])
             }
         }));
         let long = tokio::spawn({
             let fixture = Arc::clone(&fixture);
             async move { fixture.writer.run(JobKind::Write { statement }).await }
         });
-        meet().await.expect("the statement has begun on the pool");
+        rendezvous().await.expect("the statement has begun on the pool");
         for _ in 0..other_writes {
             expect_response(fixture.write(increment(0)).await);
         }
-        meet().await.expect("the statement continues");
+        rendezvous().await.expect("the statement continues");
         expect_response(long.await.expect("task completes"));
         let view = fixture.replica.published().view.clone();
         assert!(view.property_key("new").is_some() && view.node_count() == 2);

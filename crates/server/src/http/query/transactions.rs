@@ -94,7 +94,7 @@ impl TransactionHandle {
                 tokio::select! {
                     biased;
                     claimed = tokio::time::timeout(HTTP_TRANSACTION_IDLE_TIMEOUT, claimed) => claimed,
-                    never = kept.session.rest() => match never {},
+                    never = kept.session.wait_while_idle() => match never {},
                 }
             };
             let unclaimed = match kept.connection.slot.unless_closed(waiting).await {

@@ -24,7 +24,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use rustc_hash::FxBuildHasher;
-use samyama_base::shards::Sharded;
+use samyama_base::shards::ShardedCounter;
 use samyama_exec::expression::value_bytes;
 use samyama_exec::{NamePiece, Notification, Parameters, Plan};
 use samyama_graph::{Graph, Map, Value};
@@ -112,7 +112,7 @@ pub enum PlanSource {
 /// Counters for `/metrics`.
 #[derive(Default)]
 pub struct PlanCacheMetrics {
-    pub hits_raw: Sharded,
+    pub hits_raw: ShardedCounter,
     pub hits_stripped: AtomicU64,
     pub misses: AtomicU64,
     pub compilations: AtomicU64,

@@ -55,7 +55,7 @@ impl OpenDatabases {
         let catalog = self.catalog.load();
         let name = catalog.resolve(&name);
         let record = match catalog.databases.get(name) {
-            Some(record) if record.wanted.is_stopped => return DatabaseLookup::Stopped,
+            Some(record) if record.desired.is_stopped => return DatabaseLookup::Stopped,
             Some(record) => record,
             None if name == SYSTEM => return DatabaseLookup::Open(Arc::clone(&self.system)),
             None if catalog.is_initialized() => return DatabaseLookup::Missing,
@@ -68,7 +68,7 @@ impl OpenDatabases {
             Some(ReplicaStatus::Quarantined(reason)) => {
                 DatabaseLookup::Quarantined(Arc::clone(record), reason)
             }
-            _ if record.is_composite() || record.wanted.includes(node) => {
+            _ if record.is_composite() || record.desired.includes(node) => {
                 DatabaseLookup::Opening(Arc::clone(record))
             }
             _ => DatabaseLookup::Elsewhere(Arc::clone(record)),

@@ -1,6 +1,6 @@
 //! The desired and actual placement of databases.
 
-use samyama_raft::replicas::{ReplicaStatus, Reports, WantedGroup};
+use samyama_raft::replicas::{DesiredGroup, ReplicaStatus, Reports};
 use samyama_raft::{GroupId, MemberId, RaftStatus};
 use samyama_replica::catalog::DatabaseRecord;
 
@@ -8,7 +8,7 @@ use samyama_replica::catalog::DatabaseRecord;
 /// report, returns the nodes that have or should have a replica.
 pub fn located(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports) -> RaftStatus {
     let group = record.group;
-    let WantedGroup { primaries, secondaries, .. } = &record.wanted;
+    let DesiredGroup { primaries, secondaries, .. } = &record.desired;
     let led = reports.leader(group);
     let votes = |node: MemberId| match led {
         Some((_, members)) => members.iter().find(|(member, _)| *member == node).map(|(_, votes)| *votes),
@@ -28,7 +28,7 @@ pub fn located(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports)
 /// quarantined node only counts if it is needed as a new voter.
 pub fn missing(record: &DatabaseRecord, reports: &Reports) -> Option<String> {
     let group = record.group;
-    let WantedGroup { primaries, secondaries, .. } = &record.wanted;
+    let DesiredGroup { primaries, secondaries, .. } = &record.desired;
     let Some((_, members)) = reports.leader(group) else { return Some("it has no leader".into()) };
     if let Some(node) = primaries.iter().find(|node| !members.contains(&(**node, true))) {
         return Some(format!("node {node} is not a primary yet"));
@@ -49,7 +49,7 @@ pub fn missing(record: &DatabaseRecord, reports: &Reports) -> Option<String> {
 }
 
 /// Returns whether the preferred leader is serving its replica but is not yet the leader.
-pub fn is_transfer_due(group: GroupId, wanted: &WantedGroup, reports: &Reports) -> bool {
+pub fn is_transfer_due(group: GroupId, wanted: &DesiredGroup, reports: &Reports) -> bool {
     wanted.leader.is_some_and(|preferred| {
         reports.state(preferred, group) == Some(&ReplicaStatus::Online)
             && reports.leader(group).is_none_or(|(leader, _)| leader != preferred)
@@ -71,7 +71,7 @@ mod tests {
                     ReplicaReport { state: ReplicaStatus::Online, led: (node == leader).then(Vec::new) };
                 (node, NodeReport { replicas: [(group, replica)].into(), ..NodeReport::default() })
             };
-            let wanted = WantedGroup { leader: preferred, ..WantedGroup::default() };
+            let wanted = DesiredGroup { leader: preferred, ..DesiredGroup::default() };
             is_transfer_due(group, &wanted, &Reports([1, 2].map(report).into()))
         };
         assert!(is_due(Some(2), 1));

@@ -106,12 +106,12 @@ async fn progress(node_context: &NodeContext, awaited: &Awaited) -> WaitState {
         (_, DatabaseLookup::Opening(record)) if record.is_composite() || !has_logs => {
             return WaitState::Missing("this node has not opened it yet".into());
         }
-        (Some(replicas), _) => replicas.ask_for_reports().await,
+        (Some(replicas), _) => replicas.fetch_reports().await,
         (None, _) => return WaitState::Done,
     };
     let runs = |group: &GroupId| {
         *group == GroupId::SYSTEM
-            || catalog.databases.values().any(|record| record.group == *group && !record.wanted.is_stopped)
+            || catalog.databases.values().any(|record| record.group == *group && !record.desired.is_stopped)
     };
     if let Some((group, voters)) = awaited.before.as_ref().filter(|(group, _)| !runs(group))
         && let Some(reason) = may_still_commit(node_context, *group, voters, &reports)
@@ -120,7 +120,7 @@ async fn progress(node_context: &NodeContext, awaited: &Awaited) -> WaitState {
     }
     match catalog.databases.get(name) {
         Some(record) if record.is_composite() => WaitState::Done,
-        Some(record) if !record.wanted.is_stopped => running(record, &reports),
+        Some(record) if !record.desired.is_stopped => running(record, &reports),
         _ => {
             let mut replicas = reports.0.values().flat_map(|report| &report.replicas);
             let is_closing =
@@ -154,10 +154,10 @@ fn may_still_commit(
 
 fn running(record: &DatabaseRecord, reports: &Reports) -> WaitState {
     let Some(missing) = placement::missing(record, reports) else {
-        let is_due = placement::is_transfer_due(record.group, &record.wanted, reports);
+        let is_due = placement::is_transfer_due(record.group, &record.desired, reports);
         return if is_due { WaitState::Transferring } else { WaitState::Done };
     };
-    let (group, primaries) = (record.group, &record.wanted.primaries);
+    let (group, primaries) = (record.group, &record.desired.primaries);
     let quarantined = primaries.iter().filter_map(|node| match reports.state(*node, group) {
         Some(ReplicaStatus::Quarantined(reason)) => {
             Some(format!("the replica on node {node} is quarantined, because {reason}"))

@@ -64,7 +64,7 @@ impl PartLocation {
         tokio::select! {
             biased;
             value = next => value,
-            never = session.rest() => match never {},
+            never = session.wait_while_idle() => match never {},
         }
     }
 

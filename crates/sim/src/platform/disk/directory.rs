@@ -11,8 +11,8 @@ use super::image::Image;
 #[derive(Default)]
 pub struct Inode {
     /// The content that a program reads.
-    pub seen: Image,
-    /// The content that certainly survives a power failure.
+    pub visible: Image,
+    /// The content that is guaranteed to survive a power failure.
     pub durable: Image,
     /// The size up to which space is reserved for the file.
     pub reserved: u64,
@@ -27,7 +27,7 @@ pub type File = Arc<Mutex<Inode>>;
 
 /// A directory operation that is not yet durable.
 pub enum Change {
-    Made(String, File),
+    Created(String, File),
     Renamed(String, String),
     Removed(String),
 }
@@ -35,7 +35,7 @@ pub enum Change {
 #[derive(Default)]
 pub struct Directory {
     /// The files that a program sees.
-    pub seen: BTreeMap<String, File>,
+    pub visible: BTreeMap<String, File>,
     /// The files whose names are durable.
     pub durable: BTreeMap<String, File>,
     /// The directory operations since the last sync, in order.
@@ -45,7 +45,7 @@ pub struct Directory {
 impl Directory {
     pub fn apply(names: &mut BTreeMap<String, File>, change: &Change) {
         match change {
-            Change::Made(name, file) => drop(names.insert(name.clone(), Arc::clone(file))),
+            Change::Created(name, file) => drop(names.insert(name.clone(), Arc::clone(file))),
             Change::Renamed(from, to) => {
                 if let Some(file) = names.remove(from) {
                     names.insert(to.clone(), file);
@@ -55,9 +55,9 @@ impl Directory {
         }
     }
 
-    /// Makes a change that is not durable yet.
-    pub fn note(&mut self, change: Change) {
-        Self::apply(&mut self.seen, &change);
+    /// Applies a change without making it durable.
+    pub fn record(&mut self, change: Change) {
+        Self::apply(&mut self.visible, &change);
         self.pending.push(change);
     }
 }

@@ -31,16 +31,16 @@ impl Image {
         buffer.fill(0);
         for number in offset / BLOCK..(offset + buffer.len() as u64).div_ceil(BLOCK) {
             let Some(block) = self.block(number) else { continue };
-            let (of_buffer, of_block) = overlap(number, offset, buffer.len());
-            buffer[of_buffer].copy_from_slice(&block[of_block]);
+            let (buffer_range, block_range) = overlap(number, offset, buffer.len());
+            buffer[buffer_range].copy_from_slice(&block[block_range]);
         }
     }
 
     pub fn write(&mut self, bytes: &[u8], offset: u64) {
         for number in offset / BLOCK..(offset + bytes.len() as u64).div_ceil(BLOCK) {
             let mut block = self.block(number).copied().unwrap_or([0; BLOCK as usize]);
-            let (of_bytes, of_block) = overlap(number, offset, bytes.len());
-            block[of_block].copy_from_slice(&bytes[of_bytes]);
+            let (source_range, block_range) = overlap(number, offset, bytes.len());
+            block[block_range].copy_from_slice(&bytes[source_range]);
             self.set_block(number, Some(&block));
         }
         self.len = self.len.max(offset + bytes.len() as u64);

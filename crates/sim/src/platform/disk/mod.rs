@@ -9,8 +9,7 @@
 //! or not at all. A single block is written atomically.
 //!
 //! Faults can be injected: an error at the nth call of a kind, a full disk, a crash *inside* the nth call,
-//! and a disk that hangs. There are also disks that lie about having synced, to prove that the checks find
-//! it.
+//! and a disk that hangs. A disk can also silently drop syncs, to verify that the checks detect it.
 
 mod directory;
 mod image;
@@ -39,10 +38,10 @@ pub enum Call {
     Write,
     Sync,
     /// Calls that open, rename or remove a file.
-    Names,
+    Metadata,
 }
 
-/// How a disk lies about syncs.
+/// Which syncs a disk silently drops.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DiskDefect {
     #[default]
@@ -55,10 +54,10 @@ pub enum DiskDefect {
 
 /// Which directory operations survive a power failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NameOrder {
-    /// The first ones, as on a journalling file system.
+pub enum MetadataOrder {
+    /// A prefix, as on a journaling file system.
     Journal,
-    /// Any of them.
+    /// Any subset.
     Any,
 }
 
@@ -78,7 +77,7 @@ struct DiskFaults {
 }
 
 #[derive(Default)]
-struct FileContent {
+struct DriveState {
     directories: BTreeMap<&'static str, Directory>,
     faults: DiskFaults,
 }
@@ -89,9 +88,9 @@ pub struct Drive {
     world: Arc<World>,
     /// The mean time that the log's writer waits before it writes.
     pub latency: Duration,
-    lie: DiskDefect,
-    order: NameOrder,
-    content: Mutex<FileContent>,
+    defect: DiskDefect,
+    order: MetadataOrder,
+    content: Mutex<DriveState>,
 }
 
 impl Drive {
@@ -99,10 +98,10 @@ impl Drive {
         node: MemberId,
         world: Arc<World>,
         latency: Duration,
-        lie: DiskDefect,
-        order: NameOrder,
+        defect: DiskDefect,
+        order: MetadataOrder,
     ) -> Arc<Drive> {
-        Arc::new(Drive { node, world, latency, lie, order, content: Mutex::default() })
+        Arc::new(Drive { node, world, latency, defect, order, content: Mutex::default() })
     }
 
     /// Waits for the write latency, and for any hang to end.
@@ -133,80 +132,84 @@ impl Drive {
         self.content.lock().faults.is_full = is_full;
     }
 
-    /// Removes all faults, including those that are still to come.
+    /// Clears all active and scheduled faults.
     pub fn heal(&self) {
         let faults = &mut self.content.lock().faults;
-        // A node may notice only now that a call has failed.
+        // The node may not have handled an earlier failure yet.
         *faults = DiskFaults { has_failed: faults.has_failed, ..DiskFaults::default() };
     }
 
-    /// Returns whether the disk is full. A call that needs more space asks this, and has to fail if it is.
+    /// Returns whether the disk is full, in which case a call that needs more space must fail.
     fn is_full(&self) -> bool {
         let faults = &mut self.content.lock().faults;
         if faults.is_full {
             faults.has_failed = true;
-            self.world.count("writes that found the disk full");
+            self.world.count("writes to a full disk");
         }
         faults.is_full
     }
 
-    /// Changes the disk as a power failure does: only a part of what was not synced is left.
+    /// Simulates a power failure, which loses some of the unsynced data.
     pub fn lose_power(&self) {
-        self.thaw();
+        self.unfreeze();
         let mut content = self.content.lock();
         for (name, directory) in &mut content.directories {
-            let kept = match self.order {
-                NameOrder::Journal => self.world.between(0, directory.pending.len() as u64) as usize,
-                NameOrder::Any => directory.pending.len(),
+            let surviving = match self.order {
+                MetadataOrder::Journal => self.world.random_range(0, directory.pending.len() as u64) as usize,
+                MetadataOrder::Any => directory.pending.len(),
             };
             let pending = std::mem::take(&mut directory.pending);
             let lost = pending.len();
-            for change in pending.iter().take(kept) {
-                if self.order == NameOrder::Journal || self.world.chance(0.5) {
+            for change in pending.iter().take(surviving) {
+                if self.order == MetadataOrder::Journal || self.world.chance(0.5) {
                     Directory::apply(&mut directory.durable, change);
                 }
             }
-            directory.seen = directory.durable.clone();
+            directory.visible = directory.durable.clone();
             let files: Vec<(String, File)> =
-                directory.seen.iter().map(|(name, file)| (name.clone(), Arc::clone(file))).collect();
+                directory.visible.iter().map(|(name, file)| (name.clone(), Arc::clone(file))).collect();
             let mut torn = 0;
             for (_, file) in files {
                 torn += self.tear(&mut file.lock());
             }
-            self.world
-                .note(|| format!("disk {} {name}: {lost} names, {torn} blocks were not synced", self.node));
-            self.world.count_many("blocks at stake in power losses", torn as u64);
+            self.world.trace(|| {
+                format!(
+                    "disk {} {name}: {lost} directory operations, {torn} blocks were not synced",
+                    self.node
+                )
+            });
+            self.world.count_many("unsynced blocks at power loss", torn as u64);
         }
     }
 
-    /// Keeps some of the blocks that were not synced. Returns the number of all that were not.
+    /// Persists a random subset of the unsynced blocks. Returns how many blocks were unsynced.
     fn tear(&self, inode: &mut Inode) -> usize {
         let pending = std::mem::take(&mut inode.pending);
-        let at_stake = pending.len();
-        // Either none of the blocks is kept, or all, or the first ones, or any.
-        let way = self.world.between(0, 3);
-        let point = self.world.between(0, at_stake as u64) as usize;
+        let unsynced = pending.len();
+        // The surviving blocks are none, all, a prefix, or a random subset.
+        let mode = self.world.random_range(0, 3);
+        let point = self.world.random_range(0, unsynced as u64) as usize;
         let mut len = inode.durable.len;
         for (position, number) in pending.into_iter().enumerate() {
-            let is_kept = match way {
+            let survives = match mode {
                 0 => false,
                 1 => true,
                 2 => position < point,
                 _ => self.world.chance(0.5),
             };
-            if is_kept {
-                inode.durable.set_block(number, inode.seen.block(number));
-                len = len.max(((number + 1) * BLOCK).min(inode.seen.len));
+            if survives {
+                inode.durable.set_block(number, inode.visible.block(number));
+                len = len.max(((number + 1) * BLOCK).min(inode.visible.len));
             }
         }
         // The length of the file is written independently of the blocks.
-        inode.durable.len = self.world.between(len, inode.seen.len);
-        inode.seen = inode.durable.clone();
-        at_stake
+        inode.durable.len = self.world.random_range(len, inode.visible.len);
+        inode.visible = inode.durable.clone();
+        unsynced
     }
 
     /// Lets a new process use the disk after the last one has crashed inside a call.
-    pub fn thaw(&self) {
+    pub fn unfreeze(&self) {
         let faults = &mut self.content.lock().faults;
         faults.is_frozen = false;
         faults.crash_in = None;
@@ -225,11 +228,11 @@ impl Drive {
         for (name, directory) in &content.directories {
             let files = directory.durable.iter().map(|(name, file)| {
                 let durable = file.lock().durable.clone();
-                let inode = Inode { seen: durable.clone(), durable, ..Inode::default() };
+                let inode = Inode { visible: durable.clone(), durable, ..Inode::default() };
                 (name.clone(), Arc::new(Mutex::new(inode)))
             });
             let durable: BTreeMap<String, File> = files.collect();
-            let directory = Directory { seen: durable.clone(), durable, pending: Vec::new() };
+            let directory = Directory { visible: durable.clone(), durable, pending: Vec::new() };
             copy.content.lock().directories.insert(name, directory);
         }
         copy
@@ -246,45 +249,45 @@ impl Drive {
         Arc::new(View { drive: Arc::clone(self), name, process: process.cloned() })
     }
 
-    /// Returns how many bytes of a write are written if it is cut short. It ends at the end of a block.
-    fn short(&self, offset: u64, len: usize) -> usize {
+    /// Returns the length of a short write, which ends at a block boundary.
+    fn short_write_len(&self, offset: u64, len: usize) -> usize {
         let blocks = (offset + len as u64).div_ceil(BLOCK) - offset / BLOCK;
-        let end = (offset / BLOCK + self.world.between(0, blocks)) * BLOCK;
+        let end = (offset / BLOCK + self.world.random_range(0, blocks)) * BLOCK;
         (end.saturating_sub(offset) as usize).min(len)
     }
 
     /// Decides the outcome of a disk operation. Every operation starts here.
-    fn enter(&self, process: Option<&Arc<SimProcess>>, call: Call) -> io::Result<CallOutcome> {
+    fn begin_call(&self, process: Option<&Arc<SimProcess>>, call: Call) -> io::Result<CallOutcome> {
         let mut content = self.content.lock();
         let faults = &mut content.faults;
-        if faults.is_frozen || process.is_some_and(|process| process.is_over()) {
+        if faults.is_frozen || process.is_some_and(|process| process.is_terminating()) {
             return Err(io::Error::other("the node has crashed"));
         }
         if process.is_none() {
-            return Ok(CallOutcome::Free);
+            return Ok(CallOutcome::Succeeds);
         }
-        if let Some((failing, left)) = &mut faults.fail
+        if let Some((failing, remaining)) = &mut faults.fail
             && *failing == call
         {
-            *left = left.saturating_sub(1);
-            if *left == 0 {
+            *remaining = remaining.saturating_sub(1);
+            if *remaining == 0 {
                 faults.fail = None;
                 faults.has_failed = true;
                 self.world.count("disk errors");
-                self.world.note(|| format!("disk {}: {call:?} fails", self.node));
+                self.world.trace(|| format!("disk {}: {call:?} fails", self.node));
                 return Ok(CallOutcome::Fails);
             }
         }
-        if let Some(left) = &mut faults.crash_in {
-            *left = left.saturating_sub(1);
-            if *left == 0 {
+        if let Some(remaining) = &mut faults.crash_in {
+            *remaining = remaining.saturating_sub(1);
+            if *remaining == 0 {
                 faults.crash_in = None;
                 faults.is_frozen = true;
                 self.world.count("crashes during a disk operation");
-                self.world.note(|| format!("disk {}: the node crashes in {call:?}", self.node));
+                self.world.trace(|| format!("disk {}: the node crashes in {call:?}", self.node));
                 return Ok(CallOutcome::Crashes);
             }
         }
-        Ok(CallOutcome::Free)
+        Ok(CallOutcome::Succeeds)
     }
 }

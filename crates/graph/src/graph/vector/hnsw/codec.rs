@@ -82,7 +82,7 @@ impl Hnsw {
 fn decode_links(bytes: &mut &[u8], layer: usize, count: u32) -> Result<Links, FormatError> {
     let mut links = Links::default();
     for at in 0..bytes.take_count()? {
-        let point = bytes.take_small()?;
+        let point = bytes.take_uint_as()?;
         if at == LINKS_MAX || point >= count || top_layer(point) < layer {
             return malformed(format!("invalid link to point {point}"));
         }

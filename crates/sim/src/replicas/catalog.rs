@@ -1,16 +1,17 @@
-//! The list of databases. Each version belongs to an entry of the system group, and a node sees the one up to which it has
-//! applied that log. So nodes can be behind, and go back to an older list when they restart, as real ones do.
+//! The database catalog. Each version belongs to an entry of the system group, and a node sees the latest
+//! version that it has applied. Like real nodes, simulated ones can lag, or revert to an older version on
+//! restart.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use samyama_raft::replicas::{Wanted, WantedGroup};
+use samyama_raft::replicas::{DesiredGroup, DesiredState};
 use samyama_raft::types::InitialMembers;
 use samyama_raft::{GroupId, LogIndex, MemberId, RaftStatus};
 
 #[derive(Clone, Debug, Default)]
-pub struct List {
+pub struct Catalog {
     pub databases: BTreeMap<GroupId, Database>,
     pub last_group: u32,
 }
@@ -26,7 +27,7 @@ pub struct Database {
 }
 
 impl Database {
-    pub fn wanted(&self, group: GroupId, cluster: &RaftStatus) -> WantedGroup {
+    pub fn desired(&self, group: GroupId, cluster: &RaftStatus) -> DesiredGroup {
         let member = |id: &MemberId| cluster.members.iter().find(|member| member.id == *id);
         let members = self.preferred.iter().filter_map(member);
         let primaries: Vec<_> = members
@@ -41,7 +42,7 @@ impl Database {
             .take(self.secondaries)
             .collect();
         let (name, initial_members) = (format!("db{group}").into(), self.initial_members.clone());
-        WantedGroup {
+        DesiredGroup {
             name,
             initial_members,
             has_seed: false,
@@ -53,35 +54,35 @@ impl Database {
     }
 }
 
-impl List {
-    pub fn wanted(&self, cluster: &RaftStatus) -> Wanted {
+impl Catalog {
+    pub fn desired(&self, cluster: &RaftStatus) -> DesiredState {
         let groups =
-            self.databases.iter().map(|(group, database)| (*group, database.wanted(*group, cluster)));
-        Wanted { groups: groups.collect(), last_group: self.last_group }
+            self.databases.iter().map(|(group, database)| (*group, database.desired(*group, cluster)));
+        DesiredState { groups: groups.collect(), last_group: self.last_group }
     }
 }
 
-/// All versions of the list, by the index from which each holds.
+/// All catalog versions, by the log index at which they take effect.
 #[derive(Default)]
-pub struct Lists(Mutex<BTreeMap<LogIndex, Arc<List>>>);
+pub struct CatalogVersions(Mutex<BTreeMap<LogIndex, Arc<Catalog>>>);
 
-impl Lists {
+impl CatalogVersions {
     /// Returns the version seen by a node that has applied the system group up to `applied`, with its own
     /// index.
-    pub fn at(&self, applied: LogIndex) -> (LogIndex, Arc<List>) {
+    pub fn at(&self, applied: LogIndex) -> (LogIndex, Arc<Catalog>) {
         let versions = self.0.lock();
         versions
             .range(..=applied)
             .next_back()
-            .map(|(index, list)| (*index, Arc::clone(list)))
+            .map(|(index, catalog)| (*index, Arc::clone(catalog)))
             .unwrap_or_default()
     }
 
-    pub fn newest(&self) -> Arc<List> {
+    pub fn newest(&self) -> Arc<Catalog> {
         self.at(LogIndex::MAX).1
     }
 
-    pub fn add(&self, index: LogIndex, list: List) {
-        self.0.lock().insert(index, Arc::new(list));
+    pub fn add(&self, index: LogIndex, catalog: Catalog) {
+        self.0.lock().insert(index, Arc::new(catalog));
     }
 }

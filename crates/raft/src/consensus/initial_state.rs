@@ -9,7 +9,7 @@ use std::io;
 use openraft::Membership;
 
 use super::convert::encode_membership;
-use super::snapshot_head::SnapshotHead;
+use super::snapshot_header::SnapshotHeader;
 use super::snapshots::SnapshotStore;
 use crate::log::{Log, LogId};
 use crate::runtime::{Runtime, offloaded};
@@ -20,7 +20,7 @@ use crate::{GroupId, Leadership, NodeConfig, StateMachine};
 ///
 /// # Errors
 /// When that snapshot is corrupt, or the group cannot be seeded.
-pub(crate) async fn first_state<T: Runtime>(
+pub(crate) async fn initial_state<T: Runtime>(
     mut machine: Box<dyn StateMachine>,
     store: Option<&SnapshotStore>,
     log: &Log,
@@ -29,31 +29,31 @@ pub(crate) async fn first_state<T: Runtime>(
 ) -> io::Result<Box<dyn StateMachine>> {
     let Some(store) = store.cloned() else { return Ok(machine) };
     let newest = store.newest()?;
-    let covered = newest.as_ref().and_then(|(_, head)| head.last).map(|id| id.index);
+    let covered = newest.as_ref().and_then(|(_, header)| header.last).map(|id| id.index);
     if let Some(purged) =
-        log.ends().0.filter(|purged| group != GroupId::SYSTEM && covered < Some(purged.index))
+        log.bounds().0.filter(|purged| group != GroupId::SYSTEM && covered < Some(purged.index))
     {
-        let why = format!(
+        let reason = format!(
             "its log begins after entry {}, and no snapshot covers the earlier entries",
             purged.index
         );
-        return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+        return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }
     if machine.is_seeded() {
-        if newest.is_some() || log.ends() != (None, None) {
+        if newest.is_some() || log.bounds() != (None, None) {
             return Err(io::Error::other("cannot seed a database that is already initialized"));
         }
-        let (head, source) = (head_of_seed(config)?, machine.snapshot_source());
-        offloaded::<T, _>(move || store.write(&head, |out| source.write(out))).await??;
-    } else if let Some((file, head)) = newest {
+        let (header, source) = (seed_header(config)?, machine.snapshot_source());
+        offloaded::<T, _>(move || store.write(&header, |out| source.write(out))).await??;
+    } else if let Some((file, header)) = newest {
         let decode = machine.decode_snapshot();
         let staged = match group {
             GroupId::SYSTEM => file.decode(decode)?,
             // This thread already sends the heartbeats of other groups, and a large snapshot takes seconds.
             _ => offloaded::<T, _>(move || file.decode(decode)).await??,
         };
-        machine.install(staged, head.last.map(|id| id.index));
-        head.last.map_or(Ok(()), |last| remove_conflicting_entries(log, last))?;
+        machine.install(staged, header.last.map(|id| id.index));
+        header.last.map_or(Ok(()), |last| remove_conflicting_entries(log, last))?;
     }
     Ok(machine)
 }
@@ -63,24 +63,29 @@ pub(crate) async fn first_state<T: Runtime>(
 /// A snapshot from the leader is durable before the log is truncated for it, so a crash can leave both. Those entries are
 /// then covered by the snapshot, or conflict with it and can never be committed. openraft purges the rest of the log.
 fn remove_conflicting_entries(log: &Log, last: LogId) -> io::Result<()> {
-    let certain = [log.ends().0, log.committed()].into_iter().flatten().max_by_key(|id| id.index);
-    if log.id_at(last.index) == Some(last) || certain.is_some_and(|id| id.index >= last.index) {
+    let committed = [log.bounds().0, log.committed()].into_iter().flatten().max_by_key(|id| id.index);
+    if log.id_at(last.index) == Some(last) || committed.is_some_and(|id| id.index >= last.index) {
         return Ok(());
     }
-    log.truncate_after(certain)
+    log.truncate_after(committed)
 }
 
-fn head_of_seed(config: &NodeConfig) -> io::Result<SnapshotHead> {
+fn seed_header(config: &NodeConfig) -> io::Result<SnapshotHeader> {
     let node = config.node_id;
-    let is_alone = config.members.len() == 1 && config.joins.is_none();
-    let Some(address) = config.members.get(&node).filter(|_| is_alone) else {
+    let is_standalone = config.members.len() == 1 && config.joins.is_none();
+    let Some(address) = config.members.get(&node).filter(|_| is_standalone) else {
         return Err(io::Error::other("only the sole initial member of a database can seed it"));
     };
     let members = BTreeMap::from([(node, MemberRecord { address: address.clone(), incarnation: 0 })]);
     let membership = Membership::new(vec![BTreeSet::from([node])], members).map_err(io::Error::other)?;
     // No leader has the term 0. In a status, the index 0 means that there is no snapshot.
     let last = Some(LogId { leader: Leadership { term: 0, node }, index: 1 });
-    Ok(SnapshotHead { last, membership_id: last, membership: encode_membership(&membership), ids_max: node })
+    Ok(SnapshotHeader {
+        last,
+        membership_id: last,
+        membership: encode_membership(&membership),
+        ids_max: node,
+    })
 }
 
 #[cfg(test)]
@@ -94,8 +99,8 @@ mod tests {
         LogId { leader: Leadership { term, node: 1 }, index }
     }
 
-    /// Returns the last index that is left of a log with these terms, of which entry 1 is committed.
-    fn left(terms: &[u64], snapshot: LogId) -> Option<u64> {
+    /// Returns the last remaining index of a log with these terms, in which entry 1 is committed.
+    fn last_remaining(terms: &[u64], snapshot: LogId) -> Option<u64> {
         let log = Log::in_memory();
         let entry = |(index, term): (u64, &u64)| LogEntry {
             id: id(*term, index),
@@ -105,14 +110,18 @@ mod tests {
         log.append((0..).zip(terms).map(entry).collect(), FlushCallback::new(drop)).unwrap();
         log.save_committed(id(1, 1));
         remove_conflicting_entries(&log, snapshot).unwrap();
-        log.ends().1.map(|last| last.index)
+        log.bounds().1.map(|last| last.index)
     }
 
     #[test]
-    fn only_entries_that_do_not_fit_the_snapshot_are_removed() {
-        assert_eq!(left(&[1, 1, 2, 2, 2], id(2, 3)), Some(4), "the last entry may have been acknowledged");
-        assert_eq!(left(&[1, 1, 2, 2, 2], id(3, 3)), Some(1), "entries of an earlier term");
-        assert_eq!(left(&[1, 1, 4, 4, 4], id(3, 3)), Some(1), "entries of a later term");
-        assert_eq!(left(&[1, 1, 4], id(3, 3)), Some(1), "a shorter log of a later term");
+    fn only_entries_that_conflict_with_the_snapshot_are_removed() {
+        assert_eq!(
+            last_remaining(&[1, 1, 2, 2, 2], id(2, 3)),
+            Some(4),
+            "the last entry may have been acknowledged"
+        );
+        assert_eq!(last_remaining(&[1, 1, 2, 2, 2], id(3, 3)), Some(1), "entries of an earlier term");
+        assert_eq!(last_remaining(&[1, 1, 4, 4, 4], id(3, 3)), Some(1), "entries of a later term");
+        assert_eq!(last_remaining(&[1, 1, 4], id(3, 3)), Some(1), "a shorter log of a later term");
     }
 }

@@ -9,60 +9,60 @@ use parking_lot::Mutex;
 
 /// The startup steps, in order. The last two run for each replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StartStep {
+pub enum StartupStep {
     /// Locks and inspects the data directory.
-    Opens,
+    Open,
     /// Reads the files of the log. Counted in bytes.
-    ReadsLog,
+    ReadLog,
     /// Reads the newest snapshot. Counted in bytes.
-    ReadsSnapshot,
+    ReadSnapshot,
     /// Applies the committed entries that the snapshot does not contain. Counted in entries.
-    AppliesLog,
+    ReplayLog,
 }
 
-const STEPS: [StartStep; 4] =
-    [StartStep::Opens, StartStep::ReadsLog, StartStep::ReadsSnapshot, StartStep::AppliesLog];
+const STEPS: [StartupStep; 4] =
+    [StartupStep::Open, StartupStep::ReadLog, StartupStep::ReadSnapshot, StartupStep::ReplayLog];
 
 /// The current startup step and its progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StartState {
-    pub step: StartStep,
+pub struct StartupState {
+    pub step: StartupStep,
     pub done: u64,
     /// The total amount of work, in the step's unit.
-    pub all: u64,
+    pub total: u64,
     /// The size of the snapshot that is still to be read.
     pub snapshot_bytes_left: u64,
 }
 
 /// Decides whether startup may continue, given its progress and the size in bytes of the next read.
-pub type StartGuard = Box<dyn Fn(StartState, u64) -> bool + Send + Sync>;
+pub type StartupGuard = Box<dyn Fn(StartupState, u64) -> bool + Send + Sync>;
 
 /// The guard is consulted each time this many bytes have been read.
-const GUARDED_BYTES: u64 = 1 << 20;
+const GUARD_INTERVAL_BYTES: u64 = 1 << 20;
 
 /// Tracks startup progress. Other threads read it concurrently.
 #[derive(Default)]
-pub struct StartProgress {
+pub struct StartupProgress {
     step: AtomicU8,
     done: AtomicU64,
-    all: AtomicU64,
+    total: AtomicU64,
 
     /// Bytes read since the guard was last consulted.
-    unguarded_bytes: AtomicU64,
+    unchecked_bytes: AtomicU64,
     /// None after startup, or if there is no guard.
-    guard: Mutex<Option<StartGuard>>,
+    guard: Mutex<Option<StartupGuard>>,
 }
 
-impl fmt::Debug for StartProgress {
+impl fmt::Debug for StartupProgress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("StartProgress").field(&self.state()).finish()
+        f.debug_tuple("StartupProgress").field(&self.state()).finish()
     }
 }
 
-impl StartProgress {
-    pub(crate) fn begin(&self, step: StartStep, all: u64) {
+impl StartupProgress {
+    pub(crate) fn begin(&self, step: StartupStep, total: u64) {
         self.done.store(0, Ordering::Relaxed);
-        self.all.store(all, Ordering::Relaxed);
+        self.total.store(total, Ordering::Relaxed);
         self.step.store(step as u8, Ordering::Release);
     }
 
@@ -73,12 +73,12 @@ impl StartProgress {
     /// The guard aborted startup.
     pub(crate) fn advance(&self, count: u64, bytes: u64) -> io::Result<()> {
         self.done.fetch_add(count, Ordering::Relaxed);
-        if self.unguarded_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes < GUARDED_BYTES {
+        if self.unchecked_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes < GUARD_INTERVAL_BYTES {
             return Ok(());
         }
-        self.unguarded_bytes.store(0, Ordering::Relaxed);
+        self.unchecked_bytes.store(0, Ordering::Relaxed);
         match &*self.guard.lock() {
-            Some(may_go_on) if !may_go_on(self.state(), bytes) => {
+            Some(may_continue) if !may_continue(self.state(), bytes) => {
                 Err(io::Error::new(io::ErrorKind::OutOfMemory, "startup was aborted"))
             }
             _ => Ok(()),
@@ -86,16 +86,16 @@ impl StartProgress {
     }
 
     /// Installs a guard that can abort startup. Pass None when startup is complete.
-    pub fn guard(&self, guard: Option<StartGuard>) {
+    pub fn guard(&self, guard: Option<StartupGuard>) {
         *self.guard.lock() = guard;
     }
 
-    pub fn state(&self) -> StartState {
+    pub fn state(&self) -> StartupState {
         let step = STEPS[usize::from(self.step.load(Ordering::Acquire)).min(STEPS.len() - 1)];
-        let all = self.all.load(Ordering::Relaxed);
-        let done = self.done.load(Ordering::Relaxed).min(all);
-        let snapshot_bytes_left = if step == StartStep::ReadsSnapshot { all - done } else { 0 };
-        StartState { step, done, all, snapshot_bytes_left }
+        let total = self.total.load(Ordering::Relaxed);
+        let done = self.done.load(Ordering::Relaxed).min(total);
+        let snapshot_bytes_left = if step == StartupStep::ReadSnapshot { total - done } else { 0 };
+        StartupState { step, done, total, snapshot_bytes_left }
     }
 }
 
@@ -105,17 +105,17 @@ mod tests {
 
     #[test]
     fn progress_is_capped_and_startup_can_be_aborted() {
-        let progress = StartProgress::default();
-        assert_eq!((progress.state().step, progress.state().snapshot_bytes_left), (StartStep::Opens, 0));
-        progress.begin(StartStep::ReadsSnapshot, 10);
+        let progress = StartupProgress::default();
+        assert_eq!((progress.state().step, progress.state().snapshot_bytes_left), (StartupStep::Open, 0));
+        progress.begin(StartupStep::ReadSnapshot, 10);
         assert!(progress.advance(7, 7).is_ok());
         assert_eq!(progress.state().snapshot_bytes_left, 3);
         assert!(progress.advance(7, 7).is_ok(), "files may be read twice");
         assert_eq!((progress.state().done, progress.state().snapshot_bytes_left), (10, 0));
-        progress.guard(Some(Box::new(|_, next_bytes| next_bytes < 2 * GUARDED_BYTES)));
-        assert!(progress.advance(1, GUARDED_BYTES).is_ok());
-        assert!(progress.advance(1, 2 * GUARDED_BYTES).is_err());
+        progress.guard(Some(Box::new(|_, next_bytes| next_bytes < 2 * GUARD_INTERVAL_BYTES)));
+        assert!(progress.advance(1, GUARD_INTERVAL_BYTES).is_ok());
+        assert!(progress.advance(1, 2 * GUARD_INTERVAL_BYTES).is_err());
         progress.guard(None);
-        assert!(progress.advance(1, 2 * GUARDED_BYTES).is_ok(), "startup is complete");
+        assert!(progress.advance(1, 2 * GUARD_INTERVAL_BYTES).is_ok(), "startup is complete");
     }
 }

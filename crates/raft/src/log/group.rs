@@ -1,6 +1,5 @@
-//! The log of one group, as the rest of the crate uses it. The newest entries are served from memory, and
-//! older ones are read from disk. Writes go through a queue to the writer, which all groups of the node
-//! share.
+//! The log of one group. The newest entries are served from memory, and older ones are read from disk. Writes
+//! go through a queue to the writer, which all groups of the node share.
 //!
 //! Memory and queue change under one lock, so both have the same order.
 
@@ -15,22 +14,22 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::backend::{EntryReader, RecoveredGroup, Repair};
+use super::entry_index::EntryIndex;
 use super::format::LogRecord;
-use super::ledger::Ledger;
 use super::node::{NodeLog, NodeShared, flush_future};
 use super::queue::{CommitMark, FlushCallback, LogError, Queued, WriterLoop};
 use super::recovery::CorruptionError;
 use super::segments::LogOptions;
 use super::types::{LogEntry, LogId, Vote};
 use crate::disk::Disk;
-use crate::limits::{LOG_MEMORIES_MAX, LOG_MEMORY_SHARE};
+use crate::limits::{LOG_MEMORY_DIVISOR, LOG_MEMORY_FACTOR_MAX};
 use crate::threads::Mutex;
 use crate::{FreesSpace, GroupId, LogIndex};
 
 /// The number of entries whose memory is released with each append.
 const RELEASED_PER_APPEND: usize = 256;
 /// Maximum attempts to read entries from disk while they are being replaced concurrently.
-const READS_MAX: usize = 5;
+const READ_ATTEMPTS_MAX: usize = 5;
 
 /// A handle to the log of one group. It is cheap to clone, and all clones belong to the same log.
 #[derive(Clone)]
@@ -46,19 +45,20 @@ struct SharedLog {
     flushed: Mutex<Flushed>,
 }
 
-/// Which entries are durable on this node. Only those may leave memory.
+/// Tracks which entries are durable on this node. Only those may be evicted from memory.
 #[derive(Clone, Copy)]
 struct Flushed {
     /// Entries below this index are durable.
     until: LogIndex,
-    /// The number of truncations. A flush that was requested before one says nothing about the entries after it.
+    /// The number of truncations. A flush requested before a truncation does not cover entries appended after
+    /// it.
     truncations: u64,
 }
 
 /// The in-memory state of a group's log.
 #[derive(Clone, Default)]
 pub(super) struct GroupState {
-    ledger: Ledger,
+    entry_index: EntryIndex,
     /// The newest entries.
     tail: VecDeque<LogEntry>,
     /// Bytes of the payloads in `tail`.
@@ -68,14 +68,14 @@ pub(super) struct GroupState {
     garbage: VecDeque<LogEntry>,
     vote: Option<Vote>,
     committed: Option<LogId>,
-    /// Whether the log was closed. Nothing is written any more.
+    /// Whether the log was closed and rejects writes.
     is_closed: bool,
 }
 
 impl GroupState {
-    pub(super) fn of(found: RecoveredGroup) -> Self {
-        let RecoveredGroup { ledger, tail, tail_bytes, vote, committed } = found;
-        GroupState { ledger, tail, tail_bytes, vote, committed, ..GroupState::default() }
+    pub(super) fn new(found: RecoveredGroup) -> Self {
+        let RecoveredGroup { entry_index, tail, tail_bytes, vote, committed } = found;
+        GroupState { entry_index, tail, tail_bytes, vote, committed, ..GroupState::default() }
     }
 
     pub(super) fn tail_bytes(&self) -> usize {
@@ -83,10 +83,10 @@ impl GroupState {
     }
 
     /// Returns the index of the first entry in memory, or of the next one if there is none.
-    fn tail_begins(&self) -> LogIndex {
+    fn tail_start(&self) -> LogIndex {
         self.tail
             .front()
-            .map_or_else(|| self.ledger.last().map_or(0, |last| last.index + 1), |entry| entry.id.index)
+            .map_or_else(|| self.entry_index.last().map_or(0, |last| last.index + 1), |entry| entry.id.index)
     }
 
     /// Releases the memory of some old entries.
@@ -129,7 +129,7 @@ impl DiskRead {
     /// Reads the entries. This blocks the thread.
     ///
     /// # Errors
-    /// When the disk fails, or what it holds has changed since it was written.
+    /// On an I/O error or corruption.
     pub fn run(self) -> io::Result<Vec<LogEntry>> {
         self.reader.read(self.group, self.range)
     }
@@ -137,8 +137,10 @@ impl DiskRead {
 
 impl Log {
     pub(super) fn new(node: Arc<NodeShared>, group: GroupId, state: GroupState) -> Log {
-        let flushed =
-            Mutex::new(Flushed { until: state.ledger.last().map_or(0, |id| id.index + 1), truncations: 0 });
+        let flushed = Mutex::new(Flushed {
+            until: state.entry_index.last().map_or(0, |id| id.index + 1),
+            truncations: 0,
+        });
         Log { shared: Arc::new(SharedLog { node, group, state: Mutex::new(state), flushed }) }
     }
 
@@ -150,7 +152,7 @@ impl Log {
     /// Opens the log of the system group in a directory. See [`NodeLog::open`].
     ///
     /// # Errors
-    /// [`CorruptionError`] if something that was acknowledged is missing or corrupt.
+    /// [`CorruptionError`] if acknowledged data is missing or corrupt.
     pub fn open(
         disk: Arc<dyn Disk>,
         owner: [u8; 24],
@@ -221,19 +223,19 @@ impl Log {
         state.release_garbage();
         let mut bytes = 0;
         for entry in &entries {
-            let (index, due) = (entry.id.index, state.ledger.last().map(|last| last.index + 1));
+            let (index, expected) = (entry.id.index, state.entry_index.last().map(|last| last.index + 1));
             assert!(
-                due.is_none_or(|due| due == index),
-                "appended entry {index}, expected {due:?}: the log would have a gap"
+                expected.is_none_or(|expected| expected == index),
+                "appended entry {index}, expected {expected:?}: the log would have a gap"
             );
-            state.ledger.push(entry.id, entry.payload.len());
+            state.entry_index.push(entry.id, entry.payload.len());
             state.tail.push_back(entry.clone());
             bytes += entry.payload.len();
         }
         state.tail_bytes += bytes;
         self.shared.node.tail_bytes.fetch_add(bytes, Ordering::Relaxed);
-        self.shorten_tail(&mut state);
-        let until = state.ledger.last().map_or(0, |id| id.index + 1);
+        self.trim_tail(&mut state);
+        let until = state.entry_index.last().map_or(0, |id| id.index + 1);
         let (shared, truncations) = (Arc::clone(&self.shared), self.shared.flushed.lock().truncations);
         let recording = FlushCallback::new(move |outcome: Result<(), LogError>| {
             let mut flushed = shared.flushed.lock();
@@ -247,24 +249,24 @@ impl Log {
     }
 
     /// Evicts old entries from memory if there are too many. They can then be read from disk.
-    fn shorten_tail(&self, state: &mut GroupState) {
+    fn trim_tail(&self, state: &mut GroupState) {
         let node = &self.shared.node;
         if node.is_in_memory() {
             return;
         }
         let mut bytes_max = node.memory_bytes_max;
-        if node.tail_bytes.load(Ordering::Relaxed) > bytes_max * LOG_MEMORIES_MAX {
-            bytes_max /= LOG_MEMORY_SHARE;
+        if node.tail_bytes.load(Ordering::Relaxed) > bytes_max * LOG_MEMORY_FACTOR_MAX {
+            bytes_max /= LOG_MEMORY_DIVISOR;
         }
         let flushed_until = self.shared.flushed.lock().until;
-        let mut gone = 0;
-        while state.tail_bytes - gone > bytes_max
+        let mut evicted = 0;
+        while state.tail_bytes - evicted > bytes_max
             && let Some(entry) = state.tail.pop_front_if(|entry| entry.id.index < flushed_until)
         {
-            gone += entry.payload.len();
+            evicted += entry.payload.len();
             state.garbage.push_back(entry);
         }
-        self.record_evicted(state, gone);
+        self.record_evicted(state, evicted);
     }
 
     /// Accounts for entries evicted from `tail`.
@@ -283,20 +285,20 @@ impl Log {
     pub fn truncate_after(&self, last: Option<LogId>) -> io::Result<()> {
         let mut state = self.shared.state.lock();
         let keep = last.map_or(0, |id| id.index + 1);
-        if state.ledger.last().is_none_or(|there| there.index < keep) {
+        if state.entry_index.last().is_none_or(|last| last.index < keep) {
             return Ok(());
         }
-        let kept = last.and_then(|last| state.ledger.id_at(last.index));
+        let retained = last.and_then(|last| state.entry_index.id_at(last.index));
         assert!(
-            kept == last && (last.is_some() || state.ledger.purged().is_none()),
-            "cannot truncate the log after {last:?}: found {kept:?} at that index"
+            retained == last && (last.is_some() || state.entry_index.purged().is_none()),
+            "cannot truncate the log after {last:?}: found {retained:?} at that index"
         );
-        state.ledger.truncate(keep);
-        let mut gone = 0;
+        state.entry_index.truncate(keep);
+        let mut evicted = 0;
         while let Some(entry) = state.tail.pop_back_if(|entry| entry.id.index >= keep) {
-            gone += entry.payload.len();
+            evicted += entry.payload.len();
         }
-        self.record_evicted(&mut state, gone);
+        self.record_evicted(&mut state, evicted);
         let mut flushed = self.shared.flushed.lock();
         *flushed = Flushed { until: flushed.until.min(keep), truncations: flushed.truncations + 1 };
         drop(flushed);
@@ -310,21 +312,21 @@ impl Log {
     /// When the writer has stopped.
     pub fn purge(&self, id: LogId) -> io::Result<()> {
         let mut state = self.shared.state.lock();
-        if state.ledger.purged().is_some_and(|purged| purged.index >= id.index) {
+        if state.entry_index.purged().is_some_and(|purged| purged.index >= id.index) {
             return Ok(());
         }
-        state.ledger.purge(id);
-        let gone = state.tail.partition_point(|entry| entry.id.index <= id.index);
-        let kept = state.tail.split_off(gone);
-        let gone = std::mem::replace(&mut state.tail, kept);
-        let bytes = gone.iter().map(|entry| entry.payload.len()).sum();
+        state.entry_index.purge(id);
+        let evicted = state.tail.partition_point(|entry| entry.id.index <= id.index);
+        let retained = state.tail.split_off(evicted);
+        let evicted = std::mem::replace(&mut state.tail, retained);
+        let bytes = evicted.iter().map(|entry| entry.payload.len()).sum();
         self.record_evicted(&mut state, bytes);
-        state.garbage.extend(gone);
+        state.garbage.extend(evicted);
         assert!(
-            state.ledger.first_index() == id.index + 1,
+            state.entry_index.first_index() == id.index + 1,
             "purged up to {}, but the log continues at {}",
             id.index,
-            state.ledger.first_index()
+            state.entry_index.first_index()
         );
         let mut flushed = self.shared.flushed.lock();
         flushed.until = flushed.until.max(id.index + 1);
@@ -339,7 +341,9 @@ impl Log {
         state.committed = Some(id);
         let SharedLog { node, group, .. } = &*self.shared;
         if !state.is_closed && !node.is_in_memory() {
-            node.marks.lock().insert(*group, CommitMark { id, behind: node.sent.load(Ordering::Acquire) });
+            node.marks
+                .lock()
+                .insert(*group, CommitMark { id, sent_before: node.sent.load(Ordering::Acquire) });
         }
     }
 
@@ -347,10 +351,10 @@ impl Log {
         self.shared.state.lock().committed
     }
 
-    /// Returns the log id of the last purged entry and that of the last entry.
-    pub fn ends(&self) -> (Option<LogId>, Option<LogId>) {
+    /// Returns the ids of the last purged entry and the last entry.
+    pub fn bounds(&self) -> (Option<LogId>, Option<LogId>) {
         let state = self.shared.state.lock();
-        (state.ledger.purged(), state.ledger.last())
+        (state.entry_index.purged(), state.entry_index.last())
     }
 
     /// Begins to read the entries of the range that the log holds. The read stops after about `bytes_max` bytes
@@ -363,7 +367,7 @@ impl Log {
     /// thread.
     ///
     /// # Errors
-    /// When the disk fails, or what it holds has changed since it was written.
+    /// On an I/O error or corruption.
     pub fn read(&self, range: Range<LogIndex>, bytes_max: usize) -> io::Result<Vec<LogEntry>> {
         let mut read = self.begin_read(range, bytes_max);
         while let Some(part) = read.next_part() {
@@ -374,50 +378,50 @@ impl Log {
 
     /// Returns the log id at an index if that entry is in the log or is the last purged one.
     pub fn id_at(&self, index: LogIndex) -> Option<LogId> {
-        self.shared.state.lock().ledger.id_at(index)
+        self.shared.state.lock().entry_index.id_at(index)
     }
 
-    /// See [`Ledger::to_purge`].
-    pub fn to_purge(&self, index: LogIndex, entries_max: u64, bytes_max: u64) -> Option<LogIndex> {
-        self.shared.state.lock().ledger.to_purge(index, entries_max, bytes_max)
+    /// See [`EntryIndex::purge_index`].
+    pub fn purge_index(&self, index: LogIndex, entries_max: u64, bytes_max: u64) -> Option<LogIndex> {
+        self.shared.state.lock().entry_index.purge_index(index, entries_max, bytes_max)
     }
 
     /// Returns the payload bytes of the entries up to and including `index`.
     pub fn bytes_up_to(&self, index: LogIndex) -> u64 {
-        self.shared.state.lock().ledger.bytes_up_to(index)
+        self.shared.state.lock().entry_index.bytes_up_to(index)
     }
 
     /// Returns whether this group is mostly idle and its old entries prevent compaction.
-    pub fn is_holding(&self) -> bool {
-        self.shared.node.gauges.is_holding(self.shared.group)
+    pub fn blocks_compaction(&self) -> bool {
+        self.shared.node.metrics.blocks_compaction(self.shared.group)
     }
 
     /// Returns the reason to reject new writes (a full disk), if any. Writes that were already accepted
     /// usually still fit.
-    pub fn shortage(&self) -> Option<Arc<str>> {
-        self.shared.node.gauges.shortage()
+    pub fn disk_full_reason(&self) -> Option<Arc<str>> {
+        self.shared.node.metrics.disk_full_reason()
     }
 
-    /// Returns the reason why a proposal should be rejected, or None if it may be appended. While the disk is
-    /// full, only one that frees space may, and only if it leaves most of the reserved space to votes.
-    pub fn shortage_for(&self, payload: &Bytes, frees_space: FreesSpace) -> Option<Arc<str>> {
-        let fits = || payload.len() as u64 * 4 <= self.shared.node.gauges.space_bytes();
-        self.shortage().filter(|_| !(fits() && frees_space(payload)))
+    /// Returns the reason to reject a proposal, if any. While the disk is full, a proposal is accepted only
+    /// if it frees space and leaves most of the reserve for votes.
+    pub fn disk_full_reason_for(&self, payload: &Bytes, frees_space: FreesSpace) -> Option<Arc<str>> {
+        let fits = || payload.len() as u64 * 4 <= self.shared.node.metrics.space_bytes();
+        self.disk_full_reason().filter(|_| !(fits() && frees_space(payload)))
     }
 
     pub fn status(&self) -> LogStatus {
         let state = self.shared.state.lock();
-        let (fsyncs, bytes_written) = self.shared.node.gauges.written();
+        let (fsyncs, bytes_written) = self.shared.node.metrics.written();
         LogStatus {
-            last: state.ledger.last(),
-            purged: state.ledger.purged(),
+            last: state.entry_index.last(),
+            purged: state.entry_index.purged(),
             committed: state.committed,
             flushed_index: self.shared.flushed.lock().until.saturating_sub(1),
             fsyncs,
             bytes_written,
-            bytes: state.ledger.bytes(),
+            bytes: state.entry_index.bytes(),
             bytes_in_memory: state.tail_bytes as u64,
-            sync_pending: self.shared.node.gauges.sync_pending(),
+            sync_pending: self.shared.node.metrics.sync_pending(),
         }
     }
 }
@@ -442,14 +446,14 @@ impl EntryRead {
         if !self.entries.is_empty() && (self.bytes_left == 0 || self.range.is_empty()) {
             return None;
         }
-        let mut range = state.ledger.find(&self.range, self.bytes_left);
-        let begins = state.tail_begins();
-        if range.start < begins && !range.is_empty() {
-            range.end = range.end.min(begins);
+        let mut range = state.entry_index.find(&self.range, self.bytes_left);
+        let tail_start = state.tail_start();
+        if range.start < tail_start && !range.is_empty() {
+            range.end = range.end.min(tail_start);
             let reader = Arc::clone(node.reader.as_ref()?);
             return Some(DiskRead { reader, group: *group, range });
         }
-        let from = range.start.saturating_sub(begins) as usize;
+        let from = range.start.saturating_sub(tail_start) as usize;
         let count = (range.end - range.start) as usize;
         self.entries.extend(state.tail.iter().skip(from).take(count).cloned());
         None
@@ -461,18 +465,19 @@ impl EntryRead {
     /// When entries that the log has are repeatedly not found.
     pub fn add(&mut self, found: Vec<LogEntry>) -> io::Result<()> {
         let state = self.log.shared.state.lock();
-        let first = state.ledger.first_index();
-        let is_current =
-            |entry: &LogEntry| entry.id.index < first || state.ledger.id_at(entry.id.index) == Some(entry.id);
+        let first = state.entry_index.first_index();
+        let is_current = |entry: &LogEntry| {
+            entry.id.index < first || state.entry_index.id_at(entry.id.index) == Some(entry.id)
+        };
         let before = self.entries.len();
         self.entries.extend(found.into_iter().take_while(is_current));
         let Some(last) = self.entries[before..].last() else {
             self.failures += 1;
-            if self.failures < READS_MAX {
+            if self.failures < READ_ATTEMPTS_MAX {
                 return Ok(());
             }
-            let what = format!("log entry {} is missing from disk", self.range.start);
-            return Err(io::Error::new(io::ErrorKind::InvalidData, what));
+            let message = format!("log entry {} is missing from disk", self.range.start);
+            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
         };
         self.range.start = last.id.index + 1;
         let bytes: usize = self.entries[before..].iter().map(|entry| entry.payload.len()).sum();

@@ -1,24 +1,24 @@
-//! A small part of `make long NAME=simulation` that runs with the other tests: some seeds, and one of them twice.
+//! A smoke test of `make long NAME=simulation`: a few seeds, and a determinism check.
 
 use std::sync::{Arc, Weak};
 
-use samyama_sim::report::Total;
-use samyama_sim::run::{Options, begin, conclude, run_scenario, run_seed};
+use samyama_sim::report::Summary;
+use samyama_sim::run::{Options, begin, heal_and_verify, run_scenario, run_seed};
 use samyama_sim::setup::Setup;
 
 const SEEDS: std::ops::RangeInclusive<u64> = 9_001..=9_010;
 
 #[test]
-fn ten_seeds_break_no_invariant_and_none_is_void() {
-    let mut total = Total::default();
+fn ten_seeds_pass_and_none_is_vacuous() {
+    let mut total = Summary::default();
     for seed in SEEDS {
         let report = run_seed(seed, Options::default());
         assert!(
-            report.findings.is_empty(),
+            report.violations.is_empty(),
             "seed {seed} (samyama-sim --seed {seed}): {:#?}",
-            report.findings
+            report.violations
         );
-        assert!(!report.is_void(), "seed {seed} proves nothing: {:?}", report.counts);
+        assert!(!report.is_vacuous(), "seed {seed} proves nothing: {:?}", report.counts);
         total.add(&report);
     }
     println!("{total}");
@@ -27,11 +27,12 @@ fn ten_seeds_break_no_invariant_and_none_is_void() {
 #[test]
 fn the_same_seed_gives_the_same_run_byte_for_byte() {
     let options = Options { is_traced: true, ..Options::default() };
-    let (once, again, other) = (run_seed(9_003, options), run_seed(9_003, options), run_seed(9_004, options));
-    assert!(once.trace.len() > 100_000, "the trace holds what happened: {} bytes", once.trace.len());
-    assert!(once.trace == again.trace, "two runs of one seed differ");
-    assert_eq!(once.counts, again.counts);
-    assert!(once.trace != other.trace, "different seeds produce different runs");
+    let (original, replay, other) =
+        (run_seed(9_003, options), run_seed(9_003, options), run_seed(9_004, options));
+    assert!(original.trace.len() > 100_000, "the trace holds what happened: {} bytes", original.trace.len());
+    assert!(original.trace == replay.trace, "two runs of one seed differ");
+    assert_eq!(original.counts, replay.counts);
+    assert!(original.trace != other.trace, "different seeds produce different runs");
 }
 
 #[test]
@@ -48,8 +49,8 @@ fn a_run_is_freed_when_it_has_ended() {
     let mut observed = Weak::new();
     let report = run_scenario(1, false, |world| {
         observed = Arc::downgrade(&world);
-        async move { conclude(&begin(&world, Setup::plain(3)).await.unwrap()).await }
+        async move { heal_and_verify(&begin(&world, Setup::fixed(3)).await.unwrap()).await }
     });
-    assert!(report.findings.is_empty(), "{:#?}", report.findings);
+    assert!(report.violations.is_empty(), "{:#?}", report.violations);
     assert_eq!(observed.strong_count(), 0, "references to the world are left");
 }

@@ -19,16 +19,16 @@ use crate::disk::real::check_not_deleted;
 pub(super) const NAME: &str = "SYNCED";
 const FORMAT: &[u8] = b"SAMYSYNC\x01";
 
-pub(super) struct Witness(File);
+pub(super) struct SyncMarker(File);
 
-impl Witness {
+impl SyncMarker {
     /// Opens or creates the file. Also returns the sequence number in it, or 0 if it was never written completely.
-    pub(super) fn open(directory: &Path) -> io::Result<(Witness, u64)> {
+    pub(super) fn open(directory: &Path) -> io::Result<(SyncMarker, u64)> {
         let mut file = samyama_base::directory::Directory::create(directory)?.open_or_create(NAME)?;
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes)?;
         let sequence = bytes.strip_prefix(FORMAT).and_then(|mut rest| rest.take_u64().ok());
-        Ok((Witness(file), sequence.filter(|sequence| encode(*sequence) == bytes).unwrap_or(0)))
+        Ok((SyncMarker(file), sequence.filter(|sequence| encode(*sequence) == bytes).unwrap_or(0)))
     }
 
     /// Fails if the file was deleted, as it is with the directory of the log.

@@ -14,27 +14,31 @@ const HEADER_BYTES_MAX: usize = 1 << 20;
 
 /// The content of the header: what the snapshot covers.
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
-pub(crate) struct SnapshotHead {
+pub(crate) struct SnapshotHeader {
     /// The last log id that the snapshot covers.
     pub(crate) last: Option<LogId>,
     /// The log id of the newest membership that the snapshot covers, and the encoded membership.
     pub(crate) membership_id: Option<LogId>,
     pub(crate) membership: Bytes,
-    /// The highest id that any member has ever had.
+    /// The highest member id ever used.
     pub(crate) ids_max: u64,
 }
 
-pub(crate) fn write_head(head: &SnapshotHead, cluster: &[u8; 16], out: &mut dyn Write) -> io::Result<()> {
+pub(crate) fn write_header(
+    header: &SnapshotHeader,
+    cluster: &[u8; 16],
+    out: &mut dyn Write,
+) -> io::Result<()> {
     out.write_all(MAGIC)?;
-    write_block(&(VERSION, cluster, head), out)
+    write_block(&(VERSION, cluster, header), out)
 }
 
-pub(crate) fn read_head(mut input: &mut dyn Read) -> io::Result<([u8; 16], SnapshotHead)> {
+pub(crate) fn read_header(mut input: &mut dyn Read) -> io::Result<([u8; 16], SnapshotHeader)> {
     if <[u8; 8]>::deserialize_reader(&mut input)? != *MAGIC {
         return Err(FormatError("bad magic number for a snapshot".into()).into());
     }
     match read_block(input, "its header", HEADER_BYTES_MAX)? {
-        (VERSION, cluster, head) => Ok((cluster, head)),
+        (VERSION, cluster, header) => Ok((cluster, header)),
         (version, ..) => {
             Err(FormatError(format!("format version {version}; this program reads {VERSION}")).into())
         }

@@ -8,34 +8,34 @@ use std::time::Instant;
 use samyama_base::histogram::{Histogram, RecentHistogram};
 
 use super::{Disk, DiskFile};
-use crate::starting::StartProgress;
+use crate::startup::StartupProgress;
 
-/// The metrics that a [`MeasuredDisk`] updates.
+/// The metrics that a [`InstrumentedDisk`] updates.
 #[derive(Clone, Default)]
-pub(crate) struct Meters {
+pub(crate) struct DiskMetrics {
     /// The duration of each successful sync of a file.
     pub(crate) syncs: Arc<Histogram>,
     pub(crate) recent_syncs: Arc<RecentHistogram>,
     /// Counts bytes read. Only used during startup.
-    pub(crate) starting: Arc<StartProgress>,
+    pub(crate) startup: Arc<StartupProgress>,
 }
 
 /// Delegates to `inner` and records metrics.
-pub(crate) struct MeasuredDisk<D> {
+pub(crate) struct InstrumentedDisk<D> {
     inner: D,
-    meters: Meters,
+    metrics: DiskMetrics,
 }
 
-impl<D: Disk> MeasuredDisk<D> {
-    pub(crate) fn new(inner: D, meters: Meters) -> Self {
-        Self { inner, meters }
+impl<D: Disk> InstrumentedDisk<D> {
+    pub(crate) fn new(inner: D, metrics: DiskMetrics) -> Self {
+        Self { inner, metrics }
     }
 }
 
-impl<D: Disk> Disk for MeasuredDisk<D> {
+impl<D: Disk> Disk for InstrumentedDisk<D> {
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         let inner = self.inner.open(name)?;
-        Ok(Arc::new(MeasuredFile { inner, meters: self.meters.clone() }))
+        Ok(Arc::new(InstrumentedFile { inner, metrics: self.metrics.clone() }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -59,16 +59,16 @@ impl<D: Disk> Disk for MeasuredDisk<D> {
     }
 }
 
-struct MeasuredFile {
+struct InstrumentedFile {
     inner: Arc<dyn DiskFile>,
-    meters: Meters,
+    metrics: DiskMetrics,
 }
 
-impl DiskFile for MeasuredFile {
+impl DiskFile for InstrumentedFile {
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.inner.read_exact_at(buffer, offset)?;
         let bytes = buffer.len() as u64;
-        self.meters.starting.advance(bytes, bytes)
+        self.metrics.startup.advance(bytes, bytes)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
@@ -76,11 +76,11 @@ impl DiskFile for MeasuredFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        let began = Instant::now();
+        let started = Instant::now();
         self.inner.sync_data()?;
-        let took = began.elapsed();
-        self.meters.syncs.observe(took);
-        self.meters.recent_syncs.observe(took);
+        let elapsed = started.elapsed();
+        self.metrics.syncs.observe(elapsed);
+        self.metrics.recent_syncs.observe(elapsed);
         Ok(())
     }
 

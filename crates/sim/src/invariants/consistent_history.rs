@@ -1,8 +1,7 @@
 //! Checks that all nodes have the same history, and that it matches their graphs.
 //!
-//! An archive and a copy from the change feed take each transaction from the node that has it first, so they
-//! move between the members. Both must have what the nodes have at that transaction, and so must a time
-//! travel read.
+//! An archive and a change feed consumer read each transaction from the first node that has it, so they
+//! switch between members. Both must match the nodes at that transaction, and so must a time-travel read.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -18,13 +17,13 @@ use super::{Event, Invariant};
 
 /// Whole graphs are compared at one in this many events, and time travel reads go that many transactions
 /// back.
-const COMPARED_EVERY: u64 = 61;
+const COMPARE_INTERVAL: u64 = 61;
 
 /// Nodes by their ids, and relationships by their ids and ends, each with its state as text.
 type FeedCopy = BTreeMap<(u64, Option<(NodeId, NodeId)>), String>;
 
 #[derive(Default)]
-pub struct OneHistory {
+pub struct ConsistentHistory {
     /// The position after each transaction, with a checksum of its record.
     known: BTreeMap<u64, (Position, u32)>,
     /// The graph built from effects, and the copy built from change events, at the same transaction.
@@ -33,40 +32,42 @@ pub struct OneHistory {
     events: u64,
 }
 
-impl Invariant for OneHistory {
+impl Invariant for ConsistentHistory {
     fn name(&self) -> &'static str {
-        "one history"
+        "consistent history"
     }
 
     fn observe(&mut self, event: &Event) -> Result<(), String> {
         let Event::History { node, view, history, is_installed } = event else { return Ok(()) };
         self.events += 1;
-        self.check(view, history, *is_installed).map_err(|why| format!("node {node}: {why}"))
+        self.check(view, history, *is_installed).map_err(|reason| format!("node {node}: {reason}"))
     }
 }
 
-impl OneHistory {
+impl ConsistentHistory {
     fn check(&mut self, view: &View, history: &History, is_installed: bool) -> Result<(), String> {
         let last = view.transaction_number();
         if !history.last().matches_graph(view) {
             return Err(format!("its graph is at transaction {last}, its history at {:?}", history.last()));
         }
-        self.follow(view, history)?;
-        if !is_installed && !self.events.is_multiple_of(COMPARED_EVERY) {
+        self.catch_up(view, history)?;
+        if !is_installed && !self.events.is_multiple_of(COMPARE_INTERVAL) {
             return Ok(());
         }
-        if self.archive.transaction_number() == last && self.copy != copy_of(view) {
+        if self.archive.transaction_number() == last && self.copy != copy_graph(view) {
             return Err(format!("the copy from the feed differs from the graph at transaction {last}"));
         }
         let from = history.base().number.max(last.saturating_sub(if is_installed {
             u64::MAX
         } else {
-            COMPARED_EVERY
+            COMPARE_INTERVAL
         }));
         let segments = history.segments_after(from, usize::MAX).ok_or("its history has a gap")?;
         segments.iter().flat_map(HistorySegment::records).try_for_each(|record| self.compare(&record))?;
         match graph_before(view, &segments, |_, _| Ok::<_, Infallible>(())) {
-            Ok(past) if self.known.get(&from).is_none_or(|(position, _)| position.matches_graph(&past)) => {
+            Ok(historical)
+                if self.known.get(&from).is_none_or(|(position, _)| position.matches_graph(&historical)) =>
+            {
                 Ok(())
             }
             Ok(_) => Err(format!("the historical graph differs at transaction {from}")),
@@ -75,8 +76,8 @@ impl OneHistory {
         }
     }
 
-    /// Applies the transactions that no node has had before. After a gap, the archive and the copy begin again with the graph.
-    fn follow(&mut self, view: &View, history: &History) -> Result<(), String> {
+    /// Applies new transactions. After a gap, the archive and the copy are reinitialized from the graph.
+    fn catch_up(&mut self, view: &View, history: &History) -> Result<(), String> {
         let mut bytes = Vec::new();
         let segments =
             history.segments_after(self.archive.transaction_number(), usize::MAX).unwrap_or_default();
@@ -88,18 +89,18 @@ impl OneHistory {
             let (Some(_), Some(changes)) = (record.effects, record.changes) else { break };
             run::apply(&record, &mut self.archive).map_err(|error| error.0)?;
             self.apply_changes(changes)
-                .map_err(|why| format!("transaction {}: {why}", record.position.number))?;
+                .map_err(|reason| format!("transaction {}: {reason}", record.position.number))?;
         }
         if self.archive.transaction_number() < view.transaction_number() {
-            (self.archive, self.copy) = (Draft::new(view), copy_of(view));
+            (self.archive, self.copy) = (Draft::new(view), copy_graph(view));
         }
         Ok(())
     }
 
     fn compare(&mut self, record: &Record<'_>) -> Result<(), String> {
         let (position, parts) = (record.position, [record.effects, record.undo_log, record.changes]);
-        let own = (position, parts.into_iter().flatten().fold(0, crc32c::crc32c_append));
-        if *self.known.entry(position.number).or_insert(own) != own {
+        let local = (position, parts.into_iter().flatten().fold(0, crc32c::crc32c_append));
+        if *self.known.entry(position.number).or_insert(local) != local {
             return Err(format!("transaction {} differs between nodes", position.number));
         }
         match self.known.range(..position.number).next_back() {
@@ -118,10 +119,10 @@ impl OneHistory {
                 ChangedEntity::Relationship { id, start, end, .. } => (id.0, Some((start.id, end.id))),
             };
             let before = match &change.after {
-                Some(after) => self.copy.insert(key, text_of(after)),
+                Some(after) => self.copy.insert(key, format_state(after)),
                 None => self.copy.remove(&key),
             };
-            if before != change.before.as_ref().map(text_of) {
+            if before != change.before.as_ref().map(format_state) {
                 return Err(format!("{key:?} was {before:?}, and not {:?}", change.before));
             }
         }
@@ -129,7 +130,7 @@ impl OneHistory {
     }
 }
 
-fn text_of(State { labels, properties }: &State) -> String {
+fn format_state(State { labels, properties }: &State) -> String {
     let mut bytes = Vec::new();
     properties.iter().for_each(|(_, value)| samyama_graph::encode_value(value, &mut bytes));
     format!(
@@ -139,14 +140,14 @@ fn text_of(State { labels, properties }: &State) -> String {
     )
 }
 
-fn copy_of(graph: &Graph) -> FeedCopy {
+fn copy_graph(graph: &Graph) -> FeedCopy {
     let (mut nodes, mut relationships) = (Vec::new(), Vec::new());
     graph.nodes_from(NodeId(0), usize::MAX, &mut nodes);
     graph.relationships_from(None, RelationshipId(0), usize::MAX, &mut relationships);
     let nodes = nodes.into_iter().map(|id| {
         (
             (id.0, None),
-            text_of(&State {
+            format_state(&State {
                 labels: graph.labels(id).collect(),
                 properties: graph.node_properties(id).collect(),
             }),
@@ -154,7 +155,7 @@ fn copy_of(graph: &Graph) -> FeedCopy {
     });
     let relationships = relationships.into_iter().map(|id| {
         let state = State { labels: Vec::new(), properties: graph.relationship_properties(id).collect() };
-        ((id.0, graph.relationship(id).map(|ends| (ends.start, ends.end))), text_of(&state))
+        ((id.0, graph.relationship(id).map(|ends| (ends.start, ends.end))), format_state(&state))
     });
     nodes.chain(relationships).collect()
 }

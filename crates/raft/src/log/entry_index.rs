@@ -12,7 +12,7 @@ const ENTRY_BYTES: usize = 32;
 
 /// Entry metadata of a group's log, by index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Ledger {
+pub struct EntryIndex {
     /// A snapshot covers all entries up to and including this one.
     purged: Option<LogId>,
     /// The index of the first entry. It has no meaning if there is no entry.
@@ -25,7 +25,7 @@ pub struct Ledger {
     leaderships: VecDeque<(LogIndex, Leadership)>,
 }
 
-impl Ledger {
+impl EntryIndex {
     pub fn purged(&self) -> Option<LogId> {
         self.purged
     }
@@ -61,7 +61,7 @@ impl Ledger {
         self.sizes.iter().take(count).map(|size| u64::from(*size)).sum()
     }
 
-    /// Returns the id of the entry at an index, if it is here or is the last purged one.
+    /// Returns the id of the entry at an index, if it is present or is the last purged one.
     pub fn id_at(&self, index: LogIndex) -> Option<LogId> {
         if let Some(purged) = self.purged.filter(|purged| purged.index == index) {
             return Some(purged);
@@ -70,7 +70,7 @@ impl Ledger {
         if offset >= self.sizes.len() as u64 {
             return None;
         }
-        let later = self.leaderships.partition_point(|(begins, _)| *begins <= index);
+        let later = self.leaderships.partition_point(|(first_index, _)| *first_index <= index);
         let (_, leader) = self.leaderships[later - 1];
         Some(LogId { leader, index })
     }
@@ -83,8 +83,8 @@ impl Ledger {
         if self.sizes.is_empty() {
             self.first = id.index;
         }
-        let (index, due) = (id.index, self.first + self.sizes.len() as u64);
-        assert!(due == index, "appended entry {index}, expected {due}: the log would have a gap");
+        let (index, expected) = (id.index, self.first + self.sizes.len() as u64);
+        assert!(expected == index, "appended entry {index}, expected {expected}: the log would have a gap");
         if self.leaderships.back().is_none_or(|(_, leader)| *leader != id.leader) {
             self.leaderships.push_back((index, id.leader));
         }
@@ -98,7 +98,7 @@ impl Ledger {
             self.bytes -= u64::from(self.sizes.pop_back().unwrap_or(0));
         }
         let end = self.first + self.sizes.len() as u64;
-        while self.leaderships.back().is_some_and(|(begins, _)| *begins >= end) {
+        while self.leaderships.back().is_some_and(|(first_index, _)| *first_index >= end) {
             self.leaderships.pop_back();
         }
     }
@@ -106,15 +106,15 @@ impl Ledger {
     /// Removes all entries up to and including `id`, which may be later than the last entry.
     pub fn purge(&mut self, id: LogId) {
         self.purged = Some(id);
-        let gone = (id.index + 1).saturating_sub(self.first).min(self.sizes.len() as u64) as usize;
-        self.bytes -= self.sizes.drain(..gone).map(u64::from).sum::<u64>();
-        self.first += gone as u64;
-        while self.leaderships.get(1).is_some_and(|(begins, _)| *begins <= self.first) {
+        let removed = (id.index + 1).saturating_sub(self.first).min(self.sizes.len() as u64) as usize;
+        self.bytes -= self.sizes.drain(..removed).map(u64::from).sum::<u64>();
+        self.first += removed as u64;
+        while self.leaderships.get(1).is_some_and(|(first_index, _)| *first_index <= self.first) {
             self.leaderships.pop_front();
         }
         match self.leaderships.front_mut() {
             Some(_) if self.sizes.is_empty() => self.leaderships.clear(),
-            Some((begins, _)) => *begins = self.first,
+            Some((first_index, _)) => *first_index = self.first,
             None => {}
         }
     }
@@ -122,11 +122,11 @@ impl Ledger {
     /// Removes all entries, because they are going to be added again.
     pub fn clear(&mut self) {
         let purged = self.purged;
-        *self = Ledger { purged, ..Ledger::default() };
+        *self = EntryIndex { purged, ..EntryIndex::default() };
     }
 
-    /// Returns the part of a range that is here, up to about `bytes_max` bytes. It contains at least one entry
-    /// if the range contains any.
+    /// Clamps a range to the stored entries, up to about `bytes_max` bytes. It contains at least one entry if
+    /// the range contains any.
     pub fn find(&self, range: &Range<LogIndex>, bytes_max: usize) -> Range<LogIndex> {
         let start = range.start.max(self.first_index());
         let until = range.end.min(self.first_index() + self.sizes.len() as u64);
@@ -138,10 +138,9 @@ impl Ledger {
         start..end.max(start)
     }
 
-    /// Returns the index up to which the log should be purged. Of the entries up to and including `index`, at
-    /// most `entries_max` entries and `bytes_max` bytes of payload then stay. Returns None if there is
-    /// nothing to purge.
-    pub fn to_purge(&self, index: LogIndex, entries_max: u64, bytes_max: u64) -> Option<LogIndex> {
+    /// Returns the index to purge up to, so that at most `entries_max` entries and `bytes_max` payload bytes
+    /// remain at or before `index`. Returns None if there is nothing to purge.
+    pub fn purge_index(&self, index: LogIndex, entries_max: u64, bytes_max: u64) -> Option<LogIndex> {
         let known = index.checked_sub(self.first_index())?;
         let (mut entries, mut bytes) = (0, 0);
         for offset in (0..(known + 1).min(self.sizes.len() as u64)).rev() {
@@ -164,48 +163,48 @@ mod tests {
     }
 
     /// Entries 5 to 14, of the terms 1 (5 to 7), 2 (8) and 4 (9 to 14). The payload of entry n has n bytes.
-    fn ledger() -> Ledger {
-        let mut ledger = Ledger::default();
+    fn entry_index() -> EntryIndex {
+        let mut entry_index = EntryIndex::default();
         for index in 5..15 {
             let term = if index < 8 { 1 } else { 2 + 2 * u64::from(index > 8) };
-            ledger.push(id(term, index), index as usize);
+            entry_index.push(id(term, index), index as usize);
         }
-        ledger
+        entry_index
     }
 
     #[test]
     fn ids_are_found_after_any_purge_and_truncation() {
-        let whole = ledger();
-        assert_eq!((whole.first_index(), whole.last(), whole.bytes()), (5, Some(id(4, 14)), 95));
+        let original = entry_index();
+        assert_eq!((original.first_index(), original.last(), original.bytes()), (5, Some(id(4, 14)), 95));
         for purged in 3..18 {
             for from in 0..18 {
-                let mut ledger = whole.clone();
-                ledger.truncate(from);
-                ledger.purge(id(9, purged));
-                let kept = |index: &LogIndex| *index > purged && *index < from;
+                let mut entry_index = original.clone();
+                entry_index.truncate(from);
+                entry_index.purge(id(9, purged));
+                let is_retained = |index: &LogIndex| *index > purged && *index < from;
                 for index in 0..20 {
-                    let expected = whole.id_at(index).filter(|_| kept(&index));
+                    let expected = original.id_at(index).filter(|_| is_retained(&index));
                     let expected = if index == purged { Some(id(9, purged)) } else { expected };
-                    assert_eq!(ledger.id_at(index), expected, "{index} of {from} and {purged}");
+                    assert_eq!(entry_index.id_at(index), expected, "{index} of {from} and {purged}");
                 }
-                let last = (5..15).rfind(kept).and_then(|index| whole.id_at(index));
-                assert_eq!(ledger.last(), last.or(Some(id(9, purged))));
-                assert_eq!(ledger.bytes(), (5..15).filter(kept).sum::<u64>());
+                let last = (5..15).rfind(is_retained).and_then(|index| original.id_at(index));
+                assert_eq!(entry_index.last(), last.or(Some(id(9, purged))));
+                assert_eq!(entry_index.bytes(), (5..15).filter(is_retained).sum::<u64>());
             }
         }
     }
 
     #[test]
     fn a_range_is_clamped_to_the_log_and_a_size_limit() {
-        let ledger = ledger();
-        assert_eq!(ledger.find(&(0..u64::MAX), usize::MAX), 5..15);
-        assert_eq!(ledger.find(&(0..7), usize::MAX), 5..7);
-        assert_eq!(ledger.find(&(9..20), 1), 9..10, "at least one");
-        assert_eq!(ledger.find(&(9..20), ENTRY_BYTES + 10), 9..11);
-        assert!(ledger.find(&(15..20), 9).is_empty() && ledger.find(&(0..5), 9).is_empty());
-        assert!(Ledger::default().find(&(0..9), 9).is_empty());
-        assert_eq!(ledger.to_purge(10, 2, 1_000), Some(8));
-        assert_eq!(ledger.to_purge(10, 9, 27), Some(7), "the entries 8 to 10 have 27 bytes");
-        assert_eq!(ledger.to_purge(10, 9, 1_000), None);
+        let entry_index = entry_index();
+        assert_eq!(entry_index.find(&(0..u64::MAX), usize::MAX), 5..15);
+        assert_eq!(entry_index.find(&(0..7), usize::MAX), 5..7);
+        assert_eq!(entry_index.find(&(9..20), 1), 9..10, "at least one");
+        assert_eq!(entry_index.find(&(9..20), ENTRY_BYTES + 10), 9..11);
+        assert!(entry_index.find(&(15..20), 9).is_empty() && entry_index.find(&(0..5), 9).is_empty());
+        assert!(EntryIndex::default().find(&(0..9), 9).is_empty());
+        assert_eq!(entry_index.purge_index(10, 2, 1_000), Some(8));
+        assert_eq!(entry_index.purge_index(10, 9, 27), Some(7), "the entries 8 to 10 have 27 bytes");
+        assert_eq!(entry_index.purge_index(10, 9, 1_000), None);
     }
 }

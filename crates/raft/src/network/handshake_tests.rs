@@ -10,9 +10,9 @@ use samyama_bytes::sealed;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::hello::{Credentials, HELLO_BYTES, Introduction, MAGIC};
+use super::handshake::{CallerIdentity, Credentials, HELLO_BYTES, MAGIC};
 use super::secrets::Secrets;
-use super::stream::HelloStream;
+use super::stream::HandshakeStream;
 use super::{Channel, PEER_PROTOCOL_VERSION, PeerStream};
 use crate::MemberId;
 use crate::identity::{Identity, KnownPeers};
@@ -32,18 +32,18 @@ pub(super) fn node(id: MemberId, secrets: &[&str], allow_unauthenticated: bool) 
     cluster_membership.record_committed(&Membership::new(vec![[1, 2].into()], nodes).unwrap());
     Credentials {
         cluster_membership: Arc::new(cluster_membership),
-        secrets: Secrets::of(secrets, allow_unauthenticated),
+        secrets: Secrets::new(secrets, allow_unauthenticated),
         tls: None,
     }
 }
 
-impl HelloStream for DuplexStream {}
-impl HelloStream for TcpStream {}
+impl HandshakeStream for DuplexStream {}
+impl HandshakeStream for TcpStream {}
 
 /// Lets node 1 call node 2 over TCP.
 async fn call(
     caller: &Credentials,
-    called: &Credentials,
+    callee: &Credentials,
 ) -> (io::Result<PeerStream>, Vec<io::Result<(MemberId, Channel)>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -56,7 +56,7 @@ async fn call(
             connected = &mut calling => return (connected, received),
             accepted = async {
                 let (mut stream, _) = listener.accept().await.unwrap();
-                called.receive(&mut stream).await
+                callee.receive(&mut stream).await
             } => received.push(accepted),
         }
     }
@@ -75,22 +75,22 @@ async fn a_node_with_a_secret_requires_authentication() {
         ((&["a"], true), (&[], false), ""),
         ((&[], false), (&[], false), ""),
     ];
-    for (caller, called, why) in cases {
-        let (node1, node2) = (node(1, caller.0, caller.1), node(2, called.0, called.1));
+    for (caller, callee, reason) in cases {
+        let (node1, node2) = (node(1, caller.0, caller.1), node(2, callee.0, callee.1));
         let (connected, received) = call(&node1, &node2).await;
         let failure = connected.map(drop).map_err(|error| error.to_string()).err().unwrap_or_default();
         assert!(
-            if why.is_empty() { failure.is_empty() } else { failure.contains(why) },
-            "{caller:?} {called:?}: {failure}"
+            if reason.is_empty() { failure.is_empty() } else { failure.contains(reason) },
+            "{caller:?} {callee:?}: {failure}"
         );
-        if why.is_empty() {
+        if reason.is_empty() {
             assert_eq!(node1.cluster_membership.incarnation(2), Some(102));
             assert!(received.iter().all(|received| matches!(received, Ok((1, Channel::Append)))));
         }
         assert_eq!(
             node2.cluster_membership.incarnation(1),
-            why.is_empty().then_some(101),
-            "{caller:?} {called:?}"
+            reason.is_empty().then_some(101),
+            "{caller:?} {callee:?}"
         );
     }
 }
@@ -120,42 +120,43 @@ async fn eavesdrop(mut node1: DuplexStream, mut node2: DuplexStream) -> (Vec<u8>
 }
 
 /// Records a successful hello of node 1 to node 2.
-async fn recorded() -> (Vec<u8>, Vec<u8>) {
-    let ((here, mut caller), (there, mut called)) = (duplex(1_000), duplex(1_000));
+async fn record_handshake() -> (Vec<u8>, Vec<u8>) {
+    let ((local, mut caller), (remote, mut callee)) = (duplex(1_000), duplex(1_000));
     let (node1, node2) = (node(1, &["a"], false), node(2, &["a"], false));
     let hello = async move {
-        let (welcome, heard) = tokio::join!(node1.introduce_on(&mut caller, 2), node2.receive(&mut called));
-        welcome.unwrap();
-        heard.unwrap();
+        let (connected, result) =
+            tokio::join!(node1.handshake_on(&mut caller, 2), node2.receive(&mut callee));
+        connected.unwrap();
+        result.unwrap();
     };
-    tokio::join!(hello, eavesdrop(here, there)).1
+    tokio::join!(hello, eavesdrop(local, remote)).1
 }
 
 /// Sends bytes to node 2 without reading its challenge. Returns its response, and whether it accepted the
 /// connection.
 async fn send(bytes: &[u8]) -> (Vec<u8>, bool) {
     let node2 = node(2, &["a"], false);
-    let (mut here, mut there) = duplex(1_000);
-    here.write_all(bytes).await.unwrap();
-    here.shutdown().await.unwrap();
-    let heard = node2.receive(&mut there).await;
-    drop(there);
+    let (mut local, mut remote) = duplex(1_000);
+    local.write_all(bytes).await.unwrap();
+    local.shutdown().await.unwrap();
+    let result = node2.receive(&mut remote).await;
+    drop(remote);
     let mut response = Vec::new();
-    here.read_to_end(&mut response).await.unwrap();
+    local.read_to_end(&mut response).await.unwrap();
     assert_eq!(
         node2.cluster_membership.incarnation(1),
         None,
         "nothing is recorded about an unauthenticated caller"
     );
-    (response, heard.is_ok())
+    (response, result.is_ok())
 }
 
 #[tokio::test]
 async fn a_replayed_hello_is_rejected() {
-    let (message, _) = recorded().await;
+    let (message, _) = record_handshake().await;
     for length in 0..=message.len() {
-        let (response, is_in) = send(&message[..length]).await;
-        assert!(!is_in, "after {length} bytes");
+        let (response, is_accepted) = send(&message[..length]).await;
+        assert!(!is_accepted, "after {length} bytes");
         // The challenge is a random number, and the last byte says that the proof is wrong.
         let expected = if length < HELLO_BYTES { 0 } else { 34 + usize::from(length == message.len()) };
         assert_eq!(response.len(), expected, "after {length} bytes");
@@ -171,57 +172,58 @@ async fn a_replayed_hello_is_rejected() {
 async fn a_reflected_hello_is_rejected() {
     // Node 1 calls an attacker, who calls node 1 and lets it answer its own challenge.
     let node1 = node(1, &["a"], false);
-    let ((attacker, mut caller), (other, mut called)) = (duplex(1_000), duplex(1_000));
-    let (welcome, heard, _) = tokio::join!(
+    let ((attacker, mut caller), (other, mut callee)) = (duplex(1_000), duplex(1_000));
+    let (connected, result, _) = tokio::join!(
         async {
-            let welcome = node1.introduce_on(&mut caller, 2).await;
+            let connected = node1.handshake_on(&mut caller, 2).await;
             drop(caller);
-            welcome
+            connected
         },
         async {
-            let heard = node1.receive(&mut called).await;
-            drop(called);
-            heard
+            let result = node1.receive(&mut callee).await;
+            drop(callee);
+            result
         },
         eavesdrop(attacker, other)
     );
-    assert!(welcome.is_err() && heard.is_err());
+    assert!(connected.is_err() && result.is_err());
     assert_eq!(node1.cluster_membership.incarnation(2), None);
 }
 
 #[tokio::test]
 async fn an_unauthenticated_callee_is_rejected() {
-    let (_, responded) = recorded().await;
+    let (_, response) = record_handshake().await;
     let node1 = node(1, &["a"], false);
-    let (mut here, mut there) = duplex(1_000);
-    here.write_all(&responded).await.unwrap();
-    let error = node1.introduce_on(&mut there, 2).await.unwrap_err();
+    let (mut local, mut remote) = duplex(1_000);
+    local.write_all(&response).await.unwrap();
+    let error = node1.handshake_on(&mut remote, 2).await.unwrap_err();
     assert!(error.to_string().contains("did not prove"), "{error}");
     assert_eq!(node1.cluster_membership.incarnation(2), None);
 }
 
 #[tokio::test]
 async fn an_authenticated_node_gets_the_rejection_reason() {
-    let outsider = |cluster, node| Identity { cluster, node, incarnation: 9, initial_member: true };
-    for (me, to, why) in [
-        (outsider([8; 16], 1), 2, "belongs to another cluster"),
-        (outsider(CLUSTER, 1), 3, "node 3 was dialed, but this is node 2"),
-        (outsider(CLUSTER, 2), 2, "another node claims id 2"),
+    let identity = |cluster, node| Identity { cluster, node, incarnation: 9, initial_member: true };
+    for (me, to, reason) in [
+        (identity([8; 16], 1), 2, "belongs to another cluster"),
+        (identity(CLUSTER, 1), 3, "node 3 was dialed, but this is node 2"),
+        (identity(CLUSTER, 2), 2, "another node claims id 2"),
     ] {
         let cluster_membership =
             Arc::new(ClusterMembership::new(me, Arc::new(KnownPeers::load(None).unwrap())));
         let caller = Credentials { cluster_membership, ..node(1, &["a"], false) };
-        let called = node(2, &["a"], false);
-        let (mut here, mut there) = duplex(1_000);
-        let (failure, heard) = tokio::join!(caller.introduce_on(&mut here, to), called.receive(&mut there));
+        let callee = node(2, &["a"], false);
+        let (mut local, mut remote) = duplex(1_000);
+        let (failure, result) =
+            tokio::join!(caller.handshake_on(&mut local, to), callee.receive(&mut remote));
         let failure = failure.unwrap_err().to_string();
-        assert!(failure.contains(why), "{failure}");
-        assert!(heard.is_err());
+        assert!(failure.contains(reason), "{failure}");
+        assert!(result.is_err());
     }
-    // A node that waits to be added has no clients of its own.
-    let hello = Introduction { cluster: CLUSTER, from: 5, to: 2, incarnation: 1, expected: 0, channel: 4 };
-    let why = node(2, &[], false).authorize(&hello).unwrap_err().why();
-    assert!(why.contains("is not a member yet"), "{why}");
+    // A node waiting to be added has no clients of its own.
+    let hello = CallerIdentity { cluster: CLUSTER, from: 5, to: 2, incarnation: 1, expected: 0, channel: 4 };
+    let reason = node(2, &[], false).authorize(&hello).unwrap_err().into_message();
+    assert!(reason.contains("is not a member yet"), "{reason}");
 }
 
 #[tokio::test]

@@ -17,7 +17,7 @@ use super::{Disk, DiskFile};
 use crate::threads::Mutex;
 
 const BLOCK: usize = 512;
-/// If there are more combinations than this at one point, some are drawn at random.
+/// Beyond this many combinations at one point, a random sample is used.
 const COMBINATIONS_MAX: usize = 96;
 
 type Name = (&'static str, String);
@@ -44,8 +44,7 @@ pub(crate) enum Call {
     Sync {
         file: usize,
     },
-    /// A sync that failed. What it should have made durable never will be, although it can be read until the
-    /// machine stops.
+    /// A failed sync. Its data never becomes durable, but stays readable until the machine stops.
     FailedSync {
         file: usize,
     },
@@ -66,7 +65,7 @@ pub(crate) enum Call {
 pub(crate) enum Fault {
     /// The nth write from now fails after half of its bytes were written.
     Write(usize),
-    /// The nth sync from now fails. What it should have made durable is lost, and later syncs still succeed.
+    /// The nth sync from now fails. Its data is lost, and later syncs still succeed.
     Sync(usize),
 }
 
@@ -75,7 +74,7 @@ struct DiskState {
     live: Image,
     calls: Vec<Call>,
     reserved: BTreeMap<usize, u64>,
-    /// The number of bytes that all files together may take, or None for no limit.
+    /// The total capacity in bytes, or None for no limit.
     capacity: Option<u64>,
     fault: Option<Fault>,
     writes_rejected: usize,
@@ -83,19 +82,19 @@ struct DiskState {
 
 /// A set of directories with a shared mutation log. Clones share state.
 #[derive(Clone, Default)]
-pub(crate) struct World {
+pub(crate) struct MemoryFs {
     state: Arc<Mutex<DiskState>>,
 }
 
-impl World {
+impl MemoryFs {
     /// Creates the state after a machine crash.
-    pub(crate) fn after(image: Image) -> World {
+    pub(crate) fn from_image(image: Image) -> MemoryFs {
         let state = DiskState { live: image, ..DiskState::default() };
-        World { state: Arc::new(Mutex::new(state)) }
+        MemoryFs { state: Arc::new(Mutex::new(state)) }
     }
 
     /// Creates the state after a process restart, in which unsynced data is still cached.
-    pub(crate) fn replaying(calls: &[Call]) -> World {
+    pub(crate) fn from_calls(calls: &[Call]) -> MemoryFs {
         let mut live = Image::default();
         for call in calls {
             match call {
@@ -105,16 +104,16 @@ impl World {
                     if let Call::Create { file, .. } = names {
                         live.files.resize(live.files.len().max(*file + 1), Vec::new());
                     }
-                    live.change_names(names);
+                    live.apply_directory_call(names);
                 }
             }
         }
         let state = DiskState { live, calls: calls.to_vec(), ..DiskState::default() };
-        World { state: Arc::new(Mutex::new(state)) }
+        MemoryFs { state: Arc::new(Mutex::new(state)) }
     }
 
     pub(crate) fn disk(&self, directory: &'static str) -> Arc<dyn Disk> {
-        Arc::new(WorldDisk { world: self.clone(), directory })
+        Arc::new(MemoryDisk { memory_fs: self.clone(), directory })
     }
 
     pub(crate) fn calls(&self) -> Vec<Call> {
@@ -160,9 +159,9 @@ impl DiskState {
 
     fn check_space(&self, file: usize, end: u64) -> io::Result<()> {
         let reserved = self.reserved.get(&file).copied().unwrap_or(0);
-        let more = end.saturating_sub(reserved.max(self.live.files[file].len() as u64));
+        let extra = end.saturating_sub(reserved.max(self.live.files[file].len() as u64));
         match self.capacity {
-            Some(capacity) if more > 0 && self.used() + more > capacity => {
+            Some(capacity) if extra > 0 && self.used() + extra > capacity => {
                 Err(io::Error::new(io::ErrorKind::StorageFull, "no space left on device"))
             }
             _ => Ok(()),
@@ -171,13 +170,13 @@ impl DiskState {
 
     /// Counts down to the fault, and returns whether it happens now.
     fn triggers(&mut self, is_sync: bool) -> bool {
-        let left = match &mut self.fault {
-            Some(Fault::Write(left)) if !is_sync => left,
-            Some(Fault::Sync(left)) if is_sync => left,
+        let remaining = match &mut self.fault {
+            Some(Fault::Write(remaining)) if !is_sync => remaining,
+            Some(Fault::Sync(remaining)) if is_sync => remaining,
             _ => return false,
         };
-        if *left > 0 {
-            *left -= 1;
+        if *remaining > 0 {
+            *remaining -= 1;
             return false;
         }
         self.fault = None;
@@ -216,14 +215,14 @@ impl Image {
         content[offset..offset + bytes.len()].copy_from_slice(bytes);
     }
 
-    fn change_names(&mut self, call: &Call) {
+    fn apply_directory_call(&mut self, call: &Call) {
         match call {
             Call::Create { name, file } => {
                 self.names.insert(name.clone(), *file);
             }
             Call::Rename { from, to } => {
-                // In a crash state the file's creation may not have been kept. Then this finds nothing, and
-                // the `Create` that follows each rename there sets the new name.
+                // The file's creation may not have survived the crash. Then this finds nothing, and the
+                // `Create` that follows each rename sets the new name.
                 if let Some(file) = self.names.remove(from) {
                     self.names.insert(to.clone(), file);
                 }
@@ -236,36 +235,36 @@ impl Image {
     }
 }
 
-struct WorldDisk {
-    world: World,
+struct MemoryDisk {
+    memory_fs: MemoryFs,
     directory: &'static str,
 }
 
-struct WorldFile {
-    world: World,
+struct MemoryFile {
+    memory_fs: MemoryFs,
     file: usize,
 }
 
-impl WorldDisk {
+impl MemoryDisk {
     fn name(&self, name: &str) -> Name {
         (self.directory, name.to_owned())
     }
 
     /// Renames or removes the file `name`.
     fn change(&self, name: &str, call: Call) -> io::Result<()> {
-        let mut state = self.world.state.lock();
+        let mut state = self.memory_fs.state.lock();
         if !state.live.names.contains_key(&self.name(name)) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        state.live.change_names(&call);
+        state.live.apply_directory_call(&call);
         state.calls.push(call);
         Ok(())
     }
 }
 
-impl Disk for WorldDisk {
+impl Disk for MemoryDisk {
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        let mut state = self.world.state.lock();
+        let mut state = self.memory_fs.state.lock();
         let name = self.name(name);
         let file = match state.live.names.get(&name) {
             Some(file) => *file,
@@ -273,12 +272,12 @@ impl Disk for WorldDisk {
                 let file = state.live.files.len();
                 state.live.files.push(Vec::new());
                 let call = Call::Create { name, file };
-                state.live.change_names(&call);
+                state.live.apply_directory_call(&call);
                 state.calls.push(call);
                 file
             }
         };
-        Ok(Arc::new(WorldFile { world: self.world.clone(), file }))
+        Ok(Arc::new(MemoryFile { memory_fs: self.memory_fs.clone(), file }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -290,12 +289,12 @@ impl Disk for WorldDisk {
     }
 
     fn sync_directory(&self) -> io::Result<()> {
-        self.world.state.lock().calls.push(Call::SyncDirectory { directory: self.directory });
+        self.memory_fs.state.lock().calls.push(Call::SyncDirectory { directory: self.directory });
         Ok(())
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
-        let state = self.world.state.lock();
+        let state = self.memory_fs.state.lock();
         Ok(state.live.names.keys().filter(|(d, _)| *d == self.directory).map(|(_, n)| n.clone()).collect())
     }
 
@@ -304,16 +303,16 @@ impl Disk for WorldDisk {
     }
 }
 
-impl DiskFile for WorldFile {
+impl DiskFile for MemoryFile {
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        let state = self.world.state.lock();
+        let state = self.memory_fs.state.lock();
         let found = state.live.files[self.file].get(offset as usize..offset as usize + buffer.len());
         buffer.copy_from_slice(found.ok_or(io::ErrorKind::UnexpectedEof)?);
         Ok(())
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let mut state = self.world.state.lock();
+        let mut state = self.memory_fs.state.lock();
         if let Err(error) = state.check_space(self.file, offset + bytes.len() as u64) {
             state.writes_rejected += 1;
             return Err(error);
@@ -327,7 +326,7 @@ impl DiskFile for WorldFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        let mut state = self.world.state.lock();
+        let mut state = self.memory_fs.state.lock();
         if state.triggers(true) {
             state.calls.push(Call::FailedSync { file: self.file });
             return Err(io::Error::other("input/output error"));
@@ -337,7 +336,7 @@ impl DiskFile for WorldFile {
     }
 
     fn reserve(&self, bytes: u64) -> io::Result<()> {
-        let mut state = self.world.state.lock();
+        let mut state = self.memory_fs.state.lock();
         state.check_space(self.file, bytes)?;
         let reserved = state.reserved.entry(self.file).or_default();
         *reserved = bytes.max(*reserved);
@@ -345,7 +344,7 @@ impl DiskFile for WorldFile {
     }
 
     fn len(&self) -> io::Result<u64> {
-        Ok(self.world.state.lock().live.files[self.file].len() as u64)
+        Ok(self.memory_fs.state.lock().live.files[self.file].len() as u64)
     }
 }
 
@@ -361,12 +360,12 @@ impl LastWrite {
     }
 
     pub(crate) fn overlaps(&self, name: &str, bytes: Range<usize>) -> bool {
-        let is_here = self.name.as_ref().is_some_and(|(_, here)| here == name);
-        is_here && bytes.start < self.bytes.end && self.bytes.start < bytes.end
+        let is_match = self.name.as_ref().is_some_and(|(_, matching)| matching == name);
+        is_match && bytes.start < self.bytes.end && self.bytes.start < bytes.end
     }
 }
 
-impl World {
+impl MemoryFs {
     pub(crate) fn last_write(&self) -> LastWrite {
         let state = self.state.lock();
         let last = state.calls.iter().rev().find_map(|call| match call {
@@ -380,7 +379,7 @@ impl World {
 }
 
 /// Tracks the possible crash states as calls are replayed.
-struct Volatile {
+struct CrashModel {
     durable: Image,
     /// The blocks that are not synced, in the order in which they were written: file, block number, content.
     blocks: Vec<(usize, usize, Vec<u8>)>,
@@ -390,8 +389,8 @@ struct Volatile {
     names: Vec<Call>,
 }
 
-impl Volatile {
-    fn make(&mut self, call: &Call) {
+impl CrashModel {
+    fn apply(&mut self, call: &Call) {
         match call {
             Call::Create { file, .. } => {
                 for image in [&mut self.durable, &mut self.live] {
@@ -410,14 +409,14 @@ impl Volatile {
             }
             Call::Remove { .. } => self.names.push(call.clone()),
             Call::SyncDirectory { directory } => {
-                let is_here = |call: &Call| match call {
+                let is_match = |call: &Call| match call {
                     Call::Create { name, .. } | Call::Remove { name } => name.0 == *directory,
                     Call::Rename { to, .. } => to.0 == *directory,
                     _ => false,
                 };
-                let (here, elsewhere): (Vec<_>, Vec<_>) = self.names.drain(..).partition(is_here);
-                here.iter().for_each(|call| self.durable.change_names(call));
-                self.names = elsewhere;
+                let (matching, others): (Vec<_>, Vec<_>) = self.names.drain(..).partition(is_match);
+                matching.iter().for_each(|call| self.durable.apply_directory_call(call));
+                self.names = others;
             }
             Call::Write { file, offset, bytes } => {
                 self.live.write(*file, *offset, bytes);
@@ -442,13 +441,13 @@ impl Volatile {
 
     fn resolve(&self, name: &Name) -> usize {
         let mut now = self.durable.clone();
-        self.names.iter().for_each(|call| now.change_names(call));
+        self.names.iter().for_each(|call| now.apply_directory_call(call));
         now.names[name]
     }
 
     /// Returns the directory operations in groups. A crash keeps all of a group or nothing; a rename is one
     /// group.
-    fn name_groups(&self) -> Vec<&[Call]> {
+    fn directory_call_groups(&self) -> Vec<&[Call]> {
         let mut groups = Vec::new();
         let mut at = 0;
         while at < self.names.len() {
@@ -460,27 +459,27 @@ impl Volatile {
     }
 
     /// Returns the blocks that are not synced, each with the versions that it may have.
-    fn places(&self) -> Vec<(usize, usize, Vec<&Vec<u8>>)> {
-        let mut places: Vec<(usize, usize, Vec<&Vec<u8>>)> = Vec::new();
+    fn dirty_blocks(&self) -> Vec<(usize, usize, Vec<&Vec<u8>>)> {
+        let mut dirty_blocks: Vec<(usize, usize, Vec<&Vec<u8>>)> = Vec::new();
         for (file, block, content) in &self.blocks {
             let durable = &self.durable.files[*file];
             let start = (block * BLOCK).min(durable.len());
-            let is_as_before = durable[start..].iter().chain(&[0; BLOCK]).zip(content).all(|(a, b)| a == b);
-            match places.iter_mut().find(|place| (place.0, place.1) == (*file, *block)) {
+            let is_unchanged = durable[start..].iter().chain(&[0; BLOCK]).zip(content).all(|(a, b)| a == b);
+            match dirty_blocks.iter_mut().find(|dirty| (dirty.0, dirty.1) == (*file, *block)) {
                 Some((.., versions)) => versions.push(content),
                 // The block is the same as before. For example, zeros were written where the file had none.
-                None if is_as_before => {}
-                None => places.push((*file, *block, vec![content])),
+                None if is_unchanged => {}
+                None => dirty_blocks.push((*file, *block, vec![content])),
             }
         }
-        places
+        dirty_blocks
     }
 
-    /// Calls `each` with every state that a crash may leave. If there are too many, it calls it with a
+    /// Calls `visit` with every state that a crash may leave. If there are too many, it calls it with a
     /// selection that includes the simple ones.
-    fn states(&self, seed: u64, mut each: impl FnMut(Image)) {
-        let (places, groups) = (self.places(), self.name_groups());
-        let choices: Vec<usize> = places
+    fn states(&self, seed: u64, mut visit: impl FnMut(Image)) {
+        let (dirty_blocks, groups) = (self.dirty_blocks(), self.directory_call_groups());
+        let choices: Vec<usize> = dirty_blocks
             .iter()
             .map(|(.., versions)| versions.len() + 1)
             .chain(groups.iter().map(|_| 2))
@@ -488,9 +487,9 @@ impl Volatile {
             .collect();
         let all = choices.iter().try_fold(1_usize, |product, n| product.checked_mul(*n));
         let mut random = seed;
-        let mut draw = |below: usize| {
+        let mut draw = |bound: usize| {
             random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            (random >> 33) as usize % below
+            (random >> 33) as usize % bound
         };
         let selections: Vec<Vec<usize>> = match all {
             Some(all) if all <= COMBINATIONS_MAX => (0..all)
@@ -512,11 +511,11 @@ impl Volatile {
                     // earlier ones are kept.
                     let mut only_this = none.clone();
                     only_this[at] = newest[at];
-                    let mut but_one = newest.clone();
-                    but_one[at] = 0;
+                    let mut all_but_this = newest.clone();
+                    all_but_this[at] = 0;
                     let mut torn = newest.clone();
                     torn[at..].fill(0);
-                    selections.extend([only_this, but_one, torn]);
+                    selections.extend([only_this, all_but_this, torn]);
                 }
                 while selections.len() < COMBINATIONS_MAX {
                     selections.push(choices.iter().map(|n| draw(*n)).collect());
@@ -531,49 +530,49 @@ impl Volatile {
                     content.resize(content.len().max(self.live.files[file].len()), 0);
                 }
             }
-            for ((file, block, versions), choice) in places.iter().zip(&selection) {
+            for ((file, block, versions), choice) in dirty_blocks.iter().zip(&selection) {
                 if let Some(version) = choice.checked_sub(1) {
                     image.write(*file, block * BLOCK, versions[version]);
                 }
             }
-            for (group, choice) in groups.iter().zip(&selection[places.len()..]) {
+            for (group, choice) in groups.iter().zip(&selection[dirty_blocks.len()..]) {
                 if *choice == 1 {
-                    group.iter().for_each(|call| image.change_names(call));
+                    group.iter().for_each(|call| image.apply_directory_call(call));
                 }
             }
-            each(image);
+            visit(image);
         }
     }
 }
 
-/// Calls `each` with every state that a crash may leave during or after the calls, when the disk was `before`
+/// Calls `visit` with every state that a crash may leave during or after the calls, when the disk was `before`
 /// at the start. The first argument is the number of calls made. For one number of calls, no state is passed
 /// twice.
-pub(crate) fn crash_states(before: &Image, calls: &[Call], mut each: impl FnMut(usize, Image)) {
-    let mut volatile =
-        Volatile { durable: before.clone(), blocks: Vec::new(), live: before.clone(), names: Vec::new() };
+pub(crate) fn crash_states(before: &Image, calls: &[Call], mut visit: impl FnMut(usize, Image)) {
+    let mut model =
+        CrashModel { durable: before.clone(), blocks: Vec::new(), live: before.clone(), names: Vec::new() };
     let mut seen = HashSet::new();
-    for made in 0..=calls.len() {
-        if made > 0 {
-            volatile.make(&calls[made - 1]);
+    for applied in 0..=calls.len() {
+        if applied > 0 {
+            model.apply(&calls[applied - 1]);
         }
         seen.clear();
-        volatile.states(made as u64, |image| {
+        model.states(applied as u64, |image| {
             let mut hasher = DefaultHasher::new();
             image.hash(&mut hasher);
             if seen.insert(hasher.finish()) {
-                each(made, image);
+                visit(applied, image);
             }
         });
     }
 }
 
-/// Returns what is left if everything that is not synced is lost.
+/// Returns the state after losing all unsynced data.
 pub(crate) fn synced_only(before: &Image, calls: &[Call]) -> Image {
-    let mut volatile =
-        Volatile { durable: before.clone(), blocks: Vec::new(), live: before.clone(), names: Vec::new() };
-    calls.iter().for_each(|call| volatile.make(call));
-    volatile.durable
+    let mut model =
+        CrashModel { durable: before.clone(), blocks: Vec::new(), live: before.clone(), names: Vec::new() };
+    calls.iter().for_each(|call| model.apply(call));
+    model.durable
 }
 
 /// Returns the names and lengths of all files, for messages.
