@@ -17,12 +17,12 @@ RUN apt-get update \
 RUN python3 -m venv /tools && /tools/bin/pip install --no-cache-dir maturin==1.16.0
 WORKDIR /source
 COPY . .
-# Without the npm registry, tools/console.py only warns. An image must not lack the console.
+# Without the npm registry, tools/console.py only warns. An image must include the console.
 RUN /tools/bin/python tools/console.py && test -f python/samyama/_engine/console/index.html
 RUN ROCKSDB_LIB_DIR=/usr/lib /tools/bin/maturin build --profile wheel --out /dist \
     ${ROCKSDB:+--features pyo3/extension-module,rocksdb --auditwheel skip}
 
-# Contains nothing but the wheel. If you have the wheel already, this stage can be replaced, and nothing is compiled:
+# Contains only the wheel. If you have the wheel already, this stage can be replaced, and nothing is compiled:
 #     docker build --file deploy/Dockerfile --build-context wheel=dist .
 FROM scratch AS wheel
 COPY --from=build /dist/ /

@@ -34,7 +34,7 @@ Architecture: {architecture}
 Depends: python3 (>= {python}), python3 (<< {next_python}~), systemd{relations}
 Installed-Size: {size_kib}
 Maintainer: The Samyama authors <maintainers@samyama.invalid>
-Description: graph database that stays up, answers correctly and speaks to every Neo4j driver
+Description: highly available graph database, compatible with Neo4j drivers
  One node of Samyama: the server, its systemd unit, and the command samyama.
 """
 
@@ -45,7 +45,7 @@ Provides: samyama
 Conflicts: samyama
 Replaces: samyama"""
 
-AFTER_INSTALLATION = """\
+POSTINST = """\
 #!/bin/sh
 set -e
 if [ "$1" = configure ]; then
@@ -55,7 +55,7 @@ if [ "$1" = configure ]; then
 fi
 """
 
-BEFORE_REMOVAL = """\
+PRERM = """\
 #!/bin/sh
 set -e
 if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
@@ -94,8 +94,8 @@ def build(wheel: Path, target: Path, compression: str) -> Path:
             ),
         )
         _write(root / "DEBIAN/conffiles", "/etc/samyama/samyama.toml\n")
-        _write(root / "DEBIAN/postinst", AFTER_INSTALLATION, mode=0o755)
-        _write(root / "DEBIAN/prerm", BEFORE_REMOVAL, mode=0o755)
+        _write(root / "DEBIAN/postinst", POSTINST, mode=0o755)
+        _write(root / "DEBIAN/prerm", PRERM, mode=0o755)
         target.mkdir(parents=True, exist_ok=True)
         package = target / f"{name}_{version}_{architecture}.deb"
         _output(

@@ -53,7 +53,7 @@ groups:
     annotations:
       summary: Node {{ $labels.instance }} sees no leader for {{ $labels.database
         }}.
-      description: 'The node is cut off from the leader: it acknowledges no writes
+      description: 'The node is partitioned from the leader: it acknowledges no writes
         and serves no linearizable reads. Its stale reads work.'
       runbook: docs/operations/alerts/leader_unknown.md
   - alert: SamyamaTwoLeaders
@@ -235,7 +235,7 @@ groups:
       summary: The log files of {{ $labels.instance }} take {{ $value }} bytes, far
         more than its open databases need.
       description: All databases of a node share the files of the log. A database
-        that is stopped or quarantined makes no snapshot, so the files with its last
+        that is stopped or quarantined takes no snapshot, so the files with its last
         entries stay. They do not grow, but many such databases add up.
       runbook: docs/operations/alerts/log_not_reclaimed.md
   - alert: SamyamaLogFull
@@ -256,9 +256,9 @@ groups:
     annotations:
       summary: The replica of {{ $labels.database }} on {{ $labels.instance }} is
         quarantined.
-      description: Its graph differs from that of a majority, or its files cannot
-        be read. The node does not serve this database and keeps its files. Its other
-        databases are unaffected.
+      description: Its graph differs from the majority's, or its files cannot be read.
+        The node does not serve this database and keeps its files. Its other databases
+        are unaffected.
       runbook: docs/operations/alerts/replica_quarantined.md
   - alert: SamyamaCertificateExpiring
     expr: samyama_certificate_expires_seconds < 2592000
@@ -291,7 +291,7 @@ groups:
       summary: '{{ $labels.instance }} uses {{ $value }} bytes of memory, more than
         80 % of its limit.'
       description: The graph keeps growing, or many large queries run at the same
-        time. From 90 % on, writes that make the graph grow are rejected.
+        time. Above 90 %, writes that make the graph grow are rejected.
       runbook: docs/operations/alerts/memory_high.md
   - alert: SamyamaMemoryFull
     expr: samyama_memory_used_bytes > 0.9 * samyama_memory_limit_bytes

@@ -22,7 +22,7 @@ _EPOCH_DAY = dt.date(1970, 1, 1).toordinal()
 _DAY_S = 86_400
 _SECOND_NS = 1_000_000_000
 _OFFSET_S_MAX = 18 * 3600
-#: The seconds since 1970 of the years from -999,999,999 to 999,999,999, in any zone.
+#: The range of Unix times for the years -999,999,999 to 999,999,999, in any zone.
 _ALL_SECONDS = range(
     -365_243_219_162 * _DAY_S - _OFFSET_S_MAX, 365_241_780_472 * _DAY_S + _OFFSET_S_MAX
 )
@@ -383,7 +383,7 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
                 "; pass its properties or element_id" if isinstance(value, _Entity | Path) else ""
             )
             if type(value).__module__.startswith("neo4j.vector"):
-                hint = " if it is of Neo4j's driver; use samyama.Vector"
+                hint = " if it comes from Neo4j's driver; use samyama.Vector"
             raise TypeError(f"a {type(value).__name__} cannot be a parameter{hint}")
 
 
@@ -402,7 +402,7 @@ def path_parts(path: Path) -> tuple[int, list[tuple[int, bool, int]]]:
     for before, rel, after in zip(path.nodes[:-1], path.relationships, path.nodes[1:], strict=True):
         ends = (rel.start_node, rel.end_node)
         if ends not in ((before, after), (after, before), (None, None)):
-            raise ValueError(f"{rel} does not connect the nodes beside it in its path")
+            raise ValueError(f"{rel} does not connect its adjacent nodes in its path")
         steps.append((rel.id, rel.start_node == before, after.id))
     return path.start_node.id, steps
 

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: samyama
-description: A cluster of Samyama, a graph database that stays up, answers correctly and speaks to every Neo4j driver
+description: A cluster of Samyama, a highly available graph database, compatible with Neo4j drivers
 type: application
 version: 0.1.0
 appVersion: "0.1.0"

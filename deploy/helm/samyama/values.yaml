@@ -21,7 +21,7 @@ newIds: {}
 # those in newIds.
 clusterId: ""
 
-# Further settings in TOML, the same for all nodes. The sections [node], [listen], [advertise], [cluster],
+# Additional settings in TOML, the same for all nodes. The sections [node], [listen], [advertise], [cluster],
 # [tls] and [security] are written by the chart. Example:
 #   settings: |
 #     [limits]

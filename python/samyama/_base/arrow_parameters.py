@@ -123,7 +123,7 @@ def _with_index(frame: Any) -> Any:
 
 
 def _record_kind(
-    value: Any, place: tuple[object, ...], kinds: dict[tuple[object, ...], str]
+    value: Any, path: tuple[object, ...], kinds: dict[tuple[object, ...], str]
 ) -> None:
     """pyarrow converts each object to the type of the first one at its path, so all must be of one kind."""
     if hasattr(value, "dtype") and value.dtype.kind != "O":
@@ -134,22 +134,22 @@ def _record_kind(
     kind = type(value).__name__
     if isinstance(value, dict):
         for key, item in value.items():
-            _record_kind(item, (*place, key), kinds)
+            _record_kind(item, (*path, key), kinds)
     elif isinstance(value, list | tuple) or kind == "ndarray":
         kind = "list"
         for item in value:
-            _record_kind(item, (*place, None), kinds)
+            _record_kind(item, (*path, None), kinds)
     elif kind in ("int", "float"):
         kind = "number"
     elif isinstance(value, dt.time) and value.tzinfo is not None:
-        raise ValueError(f"column `{place[0]}` has a time with an offset, which Arrow lacks")
+        raise ValueError(f"column `{path[0]}` has a time with an offset, which Arrow lacks")
     elif getattr(value, "nanosecond", 0) or getattr(value, "nanoseconds", 0):
         raise ValueError(
-            f"column `{place[0]}` has nanoseconds, so it needs a dtype other than object"
+            f"column `{path[0]}` has nanoseconds, so it needs a dtype other than object"
         )
     elif isinstance(value, dt.datetime):
         kind = "datetime" if value.tzinfo is None else "datetime with a zone"
-    if kinds.setdefault(place, kind) != kind:
+    if kinds.setdefault(path, kind) != kind:
         raise ValueError(
-            f"column `{place[0]}` has a {kinds[place]} and a {kind}; pass its rows as a list of dictionaries"
+            f"column `{path[0]}` has a {kinds[path]} and a {kind}; pass its rows as a list of dictionaries"
         )

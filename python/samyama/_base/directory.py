@@ -101,7 +101,7 @@ def staged_directory(target: Path) -> Iterator[Path]:
 
 
 def check_not_foreign(directory: Path) -> None:
-    """Refuse to create a database if the directories that the engine cleans up contain unrelated files.
+    """Fail if the directories that the engine cleans up contain unrelated files.
 
     Raises: OSError: there is such a file.
     """

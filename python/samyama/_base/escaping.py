@@ -19,8 +19,8 @@ def _escapes(*codes: int) -> dict[int, str]:
     return {code: f"\\u{code:04X}" for code in codes}
 
 
-_ON_A_TERMINAL = _escapes(*_CONTROLS)
-_IN_A_NAME = _escapes(*_CONTROLS, *b"\t\n\\") | {ord("`"): "``"}
+_TERMINAL_ESCAPES = _escapes(*_CONTROLS)
+_NAME_ESCAPES = _escapes(*_CONTROLS, *b"\t\n\\") | {ord("`"): "``"}
 
 
 def printable(text: str) -> str:
@@ -29,7 +29,7 @@ def printable(text: str) -> str:
     >>> print(printable("\x1b[2J"))
     \u001B[2J
     """
-    return text.translate(_ON_A_TERMINAL)
+    return text.translate(_TERMINAL_ESCAPES)
 
 
 def quoted_name(name: str) -> str:
@@ -40,4 +40,4 @@ def quoted_name(name: str) -> str:
     >>> print(quoted_name(r"a`\u0060"))
     `a``\u005Cu0060`
     """
-    return f"`{name.translate(_IN_A_NAME)}`"
+    return f"`{name.translate(_NAME_ESCAPES)}`"

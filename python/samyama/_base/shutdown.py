@@ -1,4 +1,4 @@
-"""Ends the work of other threads before the interpreter shuts down.
+"""Stops other threads' work before the interpreter shuts down.
 
 Before 3.14, Python ends a thread that needs the GIL during its shutdown by unwinding its stack. If native code is on
 that stack, the process aborts or hangs. So the exit waits for a short time until such threads have returned.
@@ -40,7 +40,7 @@ _is_exiting = False
 
 
 def until_exit(items: Iterator[T], interrupt: Callable[[], None]) -> Iterator[T]:
-    """Yield the items to a library that may read them on a thread of its own, which it joins when the process ends.
+    """Yield the items to a library that may read them on its own thread, which it joins when the process ends.
 
     ``interrupt`` is called from another thread, and makes ``items`` fail soon.
 
@@ -86,7 +86,7 @@ def _end_calls() -> None:
 
 
 def _end_other_threads() -> None:
-    # After the second step the engine begins no further call. Ctrl-C ends the wait of one step, and skips no other.
+    # After the second step the engine starts no new calls. Ctrl-C interrupts only the current step.
     with ExitStack() as steps:
         for step in reversed((_end_iterators, _core.close_interpreter, _end_calls)):
             steps.callback(step)

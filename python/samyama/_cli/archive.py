@@ -16,7 +16,7 @@ from samyama._cli.connection import (
 )
 from samyama._cli.output import EchoHandler, echo
 from samyama._transfer.archive import Archiver, Policy
-from samyama._transfer.archive.layout import time_text
+from samyama._transfer.archive.layout import format_time
 
 __all__ = ["command"]
 
@@ -90,7 +90,7 @@ def command(
     is_complete = archiver.run(stop, BACKUP_TIMEOUT_S if once else None)
     for database, progress in sorted(archiver.status.items()):
         echo(
-            f"{database.name}: transaction {progress.last}, complete until {time_text(progress.complete_us)}"
+            f"{database.name}: transaction {progress.last}, complete until {format_time(progress.complete_us)}"
         )
     if once and not is_complete:
         raise TimeoutError("not everything was archived")

@@ -19,7 +19,7 @@ from samyama._cli.connection import (
 )
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 
 # Imported lazily: this takes as long as a small logical backup.
 if TYPE_CHECKING:
@@ -38,11 +38,11 @@ __all__ = [
 BACKUP_TIMEOUT_S, RESTORE_TIMEOUT_S = 30, 3_600
 
 
-def _existing(context: click.Context, parameter: click.Parameter, text: str) -> str:
+def _existing_path(context: click.Context, parameter: click.Parameter, text: str) -> str:
     return text if "://" in text else str(click.Path(exists=True).convert(text, parameter, context))
 
 
-_backup_argument = click.argument("location", metavar="BACKUP", callback=_existing)
+_backup_argument = click.argument("location", metavar="BACKUP", callback=_existing_path)
 
 
 def _is_archive(location: str) -> bool:
@@ -180,7 +180,7 @@ def verify(location: str) -> None:
     with status_line("reading the manifest") as progress:
         problems = saved.verify(progress)
     if problems:
-        raise BackupDamaged("\n".join(problems))
+        raise CorruptBackup("\n".join(problems))
     _print_summary(saved, "intact")
 
 
@@ -192,7 +192,7 @@ def _verify_archive(location: str) -> None:
     for line in verdict.ranges:
         echo(line)
     if verdict.problems:
-        raise BackupDamaged("\n".join(verdict.problems))
+        raise CorruptBackup("\n".join(verdict.problems))
     echo(f"{location}: intact")
 
 
@@ -274,14 +274,14 @@ def _replay_archive(
 ) -> BackupDirectory:
     from samyama._transfer.archive import Archive, Until
 
-    notes: list[str] = []
+    warnings: list[str] = []
     try:
         with status_line("listing the archive") as progress:
-            notes = (archive := Archive(archive_store(location), progress)).notes
+            warnings = (archive := Archive(archive_store(location), progress)).notes
             saved = archive.as_backup(directory, until or Until(), database and database.lower())
     finally:
-        for note in dict.fromkeys(notes):
-            echo(f"Warning: {note}", err=True)
+        for warning in dict.fromkeys(warnings):
+            echo(f"Warning: {warning}", err=True)
     saved.location = location
     return saved
 
@@ -304,8 +304,8 @@ def _restore_into_cluster(
         _print_summary(saved, "restored")
     else:
         echo(f"{name}: {_describe(saved.graphs[source])}")
-    for note in restoring.notes:
-        echo(note)
+    for warning in restoring.notes:
+        echo(warning)
 
 
 def _restore_into_directory(saved: BackupDirectory, target: Path, database: str | None) -> None:

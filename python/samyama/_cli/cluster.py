@@ -66,7 +66,7 @@ def status(addresses: tuple[str, ...], name: str | None, as_json: bool) -> None:
     database, findings = _database(survey, name), diagnose(survey)
     if as_json:
         _print_json(
-            {**_as_data(survey, database), "findings": findings, "healthy": is_healthy(findings)}
+            {**_to_json(survey, database), "findings": findings, "healthy": is_healthy(findings)}
         )
     else:
         console = _console()
@@ -134,7 +134,7 @@ def transfer_leader(
         raise click.UsageError(f"expected a node id or HOST:PORT, got {target}")
     survey = _survey(addresses)
     leader = int(target) if target is not None else None
-    chosen = [_database(survey, name)] if name else _transferable(survey, leader)
+    chosen = [_database(survey, name)] if name else _transferable_databases(survey, leader)
     for database in chosen:
         if database.leader is None:
             raise Rejected(f"{database.name} has no leader")
@@ -152,7 +152,7 @@ def transfer_leader(
         _print_json({"leader": leader, "databases": [database.name for database in chosen]})
 
 
-def _transferable(survey: Survey, target: int | None) -> list[DatabaseSurvey]:
+def _transferable_databases(survey: Survey, target: int | None) -> list[DatabaseSurvey]:
     """Return the running databases that the target can lead and that have no preferred leader, then ``system``."""
     *others, system = by_database(survey)
     free = (db for db in others if not db.is_stopped and db.preferred_leader is None)
@@ -220,7 +220,7 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
             missing = sorted(nodes - verdict.fingerprints.keys())
             is_equal = verdict.equal and not missing and not database.quarantined
             results[database.name] = {"equal": is_equal, **msgspec.to_builtins(verdict)}
-            lines = list(_describe_verdict(verdict, missing))
+            lines = list(_describe_verification(verdict, missing))
         results[database.name]["quarantined"] = database.quarantined
         lines += [
             f"QUARANTINED on node {id}: {reason}" for id, reason in database.quarantined.items()
@@ -275,7 +275,7 @@ def _print_json(data: Any) -> None:
     echo(msgspec.json.format(msgspec.json.encode(data), indent=2).decode())
 
 
-def _as_data(survey: Survey, database: DatabaseSurvey) -> dict[str, Any]:
+def _to_json(survey: Survey, database: DatabaseSurvey) -> dict[str, Any]:
     return {
         "cluster_id": survey.newest.cluster_id if survey.newest else None,
         "database": database.name,
@@ -321,7 +321,7 @@ def _print_replicas(console: Console, survey: Survey, database: DatabaseSurvey) 
 
 
 def _print_databases(console: Console, survey: Survey) -> None:
-    """Show who leads which database, and where its replicas are."""
+    """Show each database's leader and replicas."""
     columns = ["database", "leader", "on", "applied", "nodes", "relationships"]
     table = _table(columns, right=set(columns[3:]))
     for database in by_database(survey):
@@ -366,10 +366,10 @@ def _print_findings(console: Console, findings: Sequence[Finding]) -> None:
         console.print(Text(f"  {finding.advice}"))
 
 
-def _describe_verdict(verdict: Verdict, missing: Sequence[int]) -> Iterator[str]:
-    for address, reason in verdict.silent.items():
+def _describe_verification(verdict: Verdict, missing: Sequence[int]) -> Iterator[str]:
+    for address, reason in verdict.unreachable.items():
         yield f"no response from {address}: {reason}"
-    if missing and not verdict.silent:
+    if missing and not verdict.unreachable:
         yield f"not compared: node {', '.join(map(str, missing))}"
     if verdict.index is None:
         yield "timed out finding a common log index: a replica is far behind"

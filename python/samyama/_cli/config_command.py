@@ -12,7 +12,7 @@ import msgspec
 from samyama._cli.output import echo, json_option
 from samyama._engine.config import ConfigError, load
 from samyama._engine.config.schema import Settings
-from samyama._engine.procedures.own import OwnProcedures
+from samyama._engine.procedures.user_procedures import UserProcedures
 
 __all__ = ["command", "config_option"]
 
@@ -45,7 +45,7 @@ def check(config_file: Path | None) -> None:
     """
     loaded = load(config_file)
     try:
-        OwnProcedures(loaded.settings).close()
+        UserProcedures(loaded.settings).close()
     except ValueError as error:
         raise ConfigError(str(error)) from None
     for warning in _warnings(loaded.settings):

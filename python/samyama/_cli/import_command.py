@@ -36,7 +36,7 @@ def _character(_: click.Context, __: click.Parameter, text: str) -> str:
 
 
 def _switch(name: str, help: str) -> Callable[[Any], Any]:
-    """Return a flag that also takes ``=true`` and ``=false``, as those of neo4j-admin do."""
+    """Return a flag that also accepts ``=true`` and ``=false``, as in neo4j-admin."""
     return click.option(
         name,
         type=bool,

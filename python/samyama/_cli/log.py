@@ -16,11 +16,11 @@ from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.exit_codes import Exit
 from samyama._cli.output import echo, json_option
 from samyama._cli.terminal import Console
-from samyama._ops.inspect import Damage, group_of, read_log, replay, verify
+from samyama._ops.inspect import Corruption, group_of, read_log, replay, verify
 from samyama._ops.inspect.directory import Progress as OnProgress
 from samyama._ops.inspect.render import (
     Selection,
-    describe_damage,
+    describe_corruption,
     log_lines,
     plain,
     record_documents,
@@ -100,7 +100,7 @@ def show(
         )
     try:
         group = None if show_all else group_of(log.directory.resolve().parent, database, log)
-    except (Damage, ValueError) as error:
+    except (Corruption, ValueError) as error:
         if database is not None:
             raise click.BadParameter(str(error), param_hint="'--database'") from None
         group = None
@@ -111,8 +111,8 @@ def show(
     else:
         for line in log_lines(log, selection, effects=effects):
             echo(line)
-    if log.damage is not None:
-        raise log.damage
+    if log.corruption is not None:
+        raise log.corruption
 
 
 @command.command("verify")
@@ -147,13 +147,13 @@ def verify_command(directory: Path, as_json: bool) -> None:
                 str(file): plain(content) | {"fingerprint": f"{content.fingerprint:032x}"}
                 for file, content in verdict.snapshots.items()
             },
-            "damages": [describe_damage(damage) for damage in verdict.damages],
+            "corruptions": [describe_corruption(corruption) for corruption in verdict.corruptions],
         }
         echo(msgspec.json.format(msgspec.json.encode(document), indent=2))
     else:
         for line in verdict_lines(verdict):
             echo(line)
-    sys.exit(Exit.FAILED if verdict.damages else Exit.OK)
+    sys.exit(Exit.FAILED if verdict.corruptions else Exit.OK)
 
 
 @command.command()
@@ -184,8 +184,8 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
         "nodes": len(found.graph.nodes),
         "relationships": len(found.graph.relationships),
         "fingerprint": f"{found.graph.fingerprint:032x}",
-        "client_keys": len(found.keys.clients),
-        "forward_keys": found.keys.forward_keys,
+        "idempotency_keys": len(found.keys.clients),
+        "forwarding_keys": found.keys.forwarding_keys,
         "fenced": found.fenced,
     }
     if as_json:
@@ -225,8 +225,8 @@ def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bo
     if as_json:
         echo(msgspec.json.format(msgspec.json.encode(done), indent=2))
         return
-    for damage in done.damages:
-        echo(f"DAMAGED {damage}")
+    for corruption in done.corruptions:
+        echo(f"CORRUPT {corruption}")
     for database in done.databases:
         echo(_describe_salvaged(database))
     if done.is_new_cluster:
@@ -236,17 +236,17 @@ def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bo
 
 
 def _describe_salvaged(database: SalvagedDatabase) -> str:
-    name = database.name or f"a database whose name is lost (Raft group {database.group})"
-    if database.kept_index is None:
+    name = database.name or f"a database of unknown name (Raft group {database.group})"
+    if database.recovered_index is None:
         parts = ["NOTHING is saved"]
     else:
-        parts = [f"saved up to log index {database.kept_index}"]
+        parts = [f"saved up to log index {database.recovered_index}"]
     if database.lost_entries:
         qualifier = "at least " * database.may_lose_more
         parts.append(f"LOST: {qualifier}{database.lost_entries} entries")
     elif database.may_lose_more:
         parts.append("later entries MAY BE LOST")
-    elif database.kept_index is None:
+    elif database.recovered_index is None:
         parts.append("this node had no replica")
     else:
         parts.append("nothing is lost")
@@ -254,7 +254,7 @@ def _describe_salvaged(database: SalvagedDatabase) -> str:
         parts.append("changes to users, privileges and databases may be lost too")
     if database.is_renamed:
         parts.append("`system` did not list it, so this name was generated")
-    if database.unconfirmed_entries and database.kept_index is not None:
+    if database.unconfirmed_entries and database.recovered_index is not None:
         parts.append(f"the last {database.unconfirmed_entries} are not known to be committed")
     return f"{name}{' (stopped)' * database.is_stopped}: {'; '.join(parts)}"
 

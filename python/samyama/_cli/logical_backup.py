@@ -62,14 +62,14 @@ def write_file(
 
 
 def check_file(file: Path) -> None:
-    """Print what a logical backup holds. Raises: BackupDamaged."""
+    """Print what a logical backup holds. Raises: CorruptBackup."""
     backup = BackupSource(file)
     header, counts = backup.header, backup.counts
     echo(f"{file}: intact; {_describe(counts)}; created {header.created}, log index {header.index}")
 
 
 def restore_file(file: Path, target: str, database: str | None, timeout_s: float) -> None:
-    """Restore a logical backup. Raises: BackupDamaged."""
+    """Restore a logical backup. Raises: CorruptBackup."""
     with interruptible(), status_line("verifying the backup") as progress:
         source = BackupSource(file)
         _restore_sink(target, database, timeout_s).write(source, progress)
@@ -77,7 +77,7 @@ def restore_file(file: Path, target: str, database: str | None, timeout_s: float
 
 
 def _restore_sink(target: str, database: str | None, timeout_s: float) -> SnapshotSink | CypherSink:
-    """Create the database if possible, which is faster. One that exists can only be filled with Cypher."""
+    """Create the database if possible, which is faster. An existing one can only be filled with Cypher."""
     if "://" not in target:
         return snapshot_sink(target, database, timeout_s)
     client = connect(target, timeout_s)

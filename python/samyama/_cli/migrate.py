@@ -19,8 +19,8 @@ from samyama._cli.connection import (
 from samyama._cli.failures import on_failure
 from samyama._cli.migrate_options import (
     choice_options,
-    choices_of,
-    source_of,
+    open_source,
+    read_choices,
     source_options,
     target_options,
 )
@@ -84,8 +84,8 @@ def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **op
         raise click.UsageError("specify at most one URI")
     if not uris:
         reject_options((*options, "skip_graph"), "needs the URI of a source")
-    source = source_of(uris[0], options) if uris else None
-    choices = choices_of(options)
+    source = open_source(uris[0], options) if uris else None
+    choices = read_choices(options)
     try:
         queries, findings = check_files(files)
     except (ValueError, OSError) as error:
@@ -126,7 +126,7 @@ def copy_command(
     \b
     Example: samyama migrate copy neo4j://old.example.org --source-user neo4j --to data
     """
-    source, choices = source_of(uri, options), choices_of(options)
+    source, choices = open_source(uri, options), read_choices(options)
     with interruptible(), on_failure("Nothing was migrated."):
         sink = snapshot_sink(to, database, timeout_s)
         migration = Migration(source, sink, choices)
@@ -152,7 +152,7 @@ def copy_command(
         f"Migrated into {sink} in {total_s:.1f} s. Indexes and constraints: {len(plan.schema)},"
         f" new roles: {', '.join(plan.roles.roles) or 'none'}"
     )
-    echo(_equal(outcome.digest))
+    echo(_describe_match(outcome.digest))
 
 
 @command.command("compare")
@@ -171,7 +171,7 @@ def compare_command(uri: str, to: str, database: str | None, as_json: bool, **op
     check_target(to, database)
     if database is None and not Path(to, "IDENTITY").is_file():
         raise click.UsageError(f"{to} is not a data directory")
-    source = source_of(uri, options)
+    source = open_source(uri, options)
     with interruptible(), status_line("comparing") as progress, ExitStack() as stack:
         if database is None:
             target = Endpoint(TARGET, stack.enter_context(Database(to)))
@@ -181,11 +181,11 @@ def compare_command(uri: str, to: str, database: str | None, as_json: bool, **op
     if as_json:
         echo(json.dumps(_comparison_json(digest, found)))
     else:
-        echo("\n  ".join(["The graphs differ:", *found]) if found else _equal(digest))
+        echo("\n  ".join(["The graphs differ:", *found]) if found else _describe_match(digest))
     sys.exit(Exit.FAILED if found else Exit.OK)
 
 
-def _equal(digest: Digest) -> str:
+def _describe_match(digest: Digest) -> str:
     nodes, relationships = (
         sum((total for pattern, total in digest.items() if pattern.startswith(bracket)), Sum())
         for bracket in "(["

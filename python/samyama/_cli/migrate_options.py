@@ -23,8 +23,8 @@ from samyama._transfer.migrate.plan import Choices
 
 __all__ = [
     "choice_options",
-    "choices_of",
-    "source_of",
+    "read_choices",
+    "open_source",
     "source_options",
     "target_options",
 ]
@@ -81,13 +81,13 @@ target_options: Callable[[Any], Any] = _options(
 )
 
 
-def choices_of(options: dict[str, Any]) -> Choices:
+def read_choices(options: dict[str, Any]) -> Choices:
     if options["skip_roles"]:
         reject_options(("role_prefix",), "has no effect with --skip-roles")
     return Choices(options["skip"], options["skip_roles"], options["role_prefix"] or "")
 
 
-def source_of(uri: str, options: dict[str, Any]) -> Endpoint:
+def open_source(uri: str, options: dict[str, Any]) -> Endpoint:
     """Return the source. It never gets the credentials of the target."""
     with usage_errors():
         Address.parse(uri).check_ca(options["source_ca"], "--source-ca")

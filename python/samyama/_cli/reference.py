@@ -13,7 +13,7 @@ from samyama._cli.root import main
 
 __all__ = ["render", "walk"]
 
-HEAD = """# Command line
+INTRODUCTION = """# Command line
 
 This page is generated from `samyama COMMAND --help`. Results go to stdout, and messages to stderr.
 `NO_COLOR` disables color.
@@ -49,7 +49,7 @@ def walk(
 
 def render() -> str:
     """Return the whole page as Markdown."""
-    parts = [HEAD.format(login_options=_options(_LOGIN))]
+    parts = [INTRODUCTION.format(login_options=_options(_LOGIN))]
     parts += [f"| {code.value} | {meaning} |\n" for code, meaning in MEANINGS.items()]
     for path, command in walk():
         parts.append(_command(path, command))

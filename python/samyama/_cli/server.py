@@ -25,7 +25,7 @@ from samyama._cli.output import echo
 from samyama._engine.config import ConfigError, load
 from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.procedures.defined import Definitions
-from samyama._engine.procedures.own import OwnProcedures
+from samyama._engine.procedures.user_procedures import UserProcedures
 from samyama._engine.workers.compiler import CompilerPool
 from samyama._ops.cluster.joining import resolve_join
 
@@ -121,7 +121,7 @@ def command(
         code = Exit.OK
         try:
             with _invalid_settings():
-                procedures = OwnProcedures(settings)
+                procedures = UserProcedures(settings)
             with closing(procedures):
                 run(msgspec.json.encode(settings).decode(), procedures.definitions)
         except Exception as error:
@@ -134,8 +134,8 @@ def command(
 CONSOLE = Path(__file__).parents[1] / "_engine/console"
 #: How long a thread may hold a contended GIL.
 SWITCH_INTERVAL_S = 0.001
-#: Allocations of this size are returned to the operating system when they are freed. By default glibc would keep those
-#: of up to 32 MiB for each thread, and the node would count that memory as used.
+#: Allocations of this size are returned to the operating system when they are freed. By default glibc would keep
+#: allocations of up to 32 MiB for each thread, and the node would count that memory as used.
 MMAP_THRESHOLD_BYTES = 256 << 10
 M_MMAP_THRESHOLD = -3
 #: Smaller ones are returned only by `malloc_trim`.

@@ -23,9 +23,9 @@ def command() -> None:
 @command.command()
 @click.argument("path", type=click.Path(exists=True, path_type=Path))
 @DATABASE
-@click.option("--head", "head_only", is_flag=True, help="Read only the header.")
+@click.option("--header-only", is_flag=True, help="Read only the header.")
 @json_option
-def show(path: Path, database: str | None, head_only: bool, as_json: bool) -> None:
+def show(path: Path, database: str | None, header_only: bool, as_json: bool) -> None:
     """Print a snapshot's contents and verify its fingerprint.
 
     PATH is a snapshot file, or a data directory to use a database's latest snapshot. The node may be running.
@@ -37,12 +37,12 @@ def show(path: Path, database: str | None, head_only: bool, as_json: bool) -> No
     file = _newest(path, database) if path.is_dir() else path
     with open_snapshot(file) as snapshot, progress_bar() as on_progress:
         content = None
-        if not head_only:
+        if not header_only:
             content = snapshot.scan(lambda done, total: on_progress(file.name, done, total))
     if as_json:
         header = plain(snapshot.header) | {"fingerprint": f"{snapshot.header.fingerprint:032x}"}
         document = {
-            "head": plain(snapshot.head),
+            "file_header": plain(snapshot.file_header),
             "state": state_document(snapshot.state),
             "graph": header,
         }

@@ -30,7 +30,7 @@ __all__ = ["Admin", "DatabaseGone", "Member", "ReplicaStream", "list_members"]
 
 T = TypeVar("T")
 
-PIECE_BYTES = 1 << 20
+CHUNK_BYTES = 1 << 20
 #: Keyed by ``Address.verify``.
 _SCHEMES = {None: "", True: "https://", False: "https+ssc://"}
 
@@ -58,7 +58,7 @@ class ReplicaStream:
     #: For a stopped database, the term, leader and index of its last entry, or ``()``. Otherwise None.
     last_entry: tuple[int, ...] | None
     #: Raises Unreachable, but may also end early without an error.
-    pieces: Iterator[bytes]
+    chunks: Iterator[bytes]
     #: For a running database, the Unix time of its last commit.
     commit_us: int | None = None
 
@@ -90,7 +90,7 @@ class Admin:
     def transfer_leadership(
         self, to: int | None, timeout_s: float = 10.0, database: str = DEFAULT_DATABASE
     ) -> int:
-        """Ask the leader to hand over to ``to``, or to the most up-to-date member. Returns the new leader."""
+        """Ask the leader to transfer leadership to ``to``, or to the most up-to-date member. Returns the new leader."""
         path = "/leadership/transfer" if to is None else f"/leadership/transfer/{to}"
         reply = self._decode(self._post(f"{path}?database={database}", timeout_s), _REPLY)
         assert reply.leader is not None, "a successful transfer names the leader"
@@ -110,9 +110,9 @@ class Admin:
         """Report the archive's progress, and return the JSON reply (``docs/format/archive.md``)."""
         return self._post("/archive", timeout_s, msgspec.json.encode(archived))
 
-    def send_seed(self, pieces: Iterable[bytes], size_bytes: int, timeout_s: float) -> str:
+    def send_seed(self, chunks: Iterable[bytes], size_bytes: int, timeout_s: float) -> str:
         """Upload a new database's initial graph and return its id. An empty upload only checks privileges."""
-        return self._decode(self._post("/seed", timeout_s, pieces, size_bytes), _REPLY).seed
+        return self._decode(self._post("/seed", timeout_s, chunks, size_bytes), _REPLY).seed
 
     @contextmanager
     def open_replica(
@@ -123,10 +123,10 @@ class Admin:
         Raises: DatabaseGone: the database no longer has this Raft group.
         """
 
-        def pieces() -> Iterator[bytes]:
+        def chunks() -> Iterator[bytes]:
             with self._network_errors():
-                while piece := response.read(PIECE_BYTES):
-                    yield piece
+                while chunk := response.read(CHUNK_BYTES):
+                    yield chunk
 
         name = f"{quote(database)}/{group}"
         path = f"/backup/{name}" if after is None else f"/history/{name}/{after}"
@@ -136,7 +136,7 @@ class Admin:
                 commit_us = response.getheader("X-Samyama-Commit-Time")
                 yield ReplicaStream(
                     None if last is None else tuple(map(int, filter(None, last.split("/")))),
-                    pieces(),
+                    chunks(),
                     None if commit_us is None else int(commit_us),
                 )
                 return

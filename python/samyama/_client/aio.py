@@ -94,7 +94,7 @@ class AsyncDatabase:
             self._database = await loop.run_in_executor(self._threads, self._make)
         return self
 
-    def _opened(self) -> Database:
+    def _require_open(self) -> Database:
         if self._database is None:
             raise RuntimeError("the database is not open: use `async with`, or `await db.open()`")
         return self._database
@@ -148,7 +148,7 @@ class AsyncDatabase:
             ValueError: The signature, the rows or the body is invalid.
             RuntimeError: The database has not been opened.
         """
-        database = self._opened()
+        database = self._require_open()
         await asyncio.get_running_loop().run_in_executor(
             self._threads,
             lambda: database.define_procedure(
@@ -180,7 +180,7 @@ class AsyncDatabase:
             [4]
         """
         await asyncio.get_running_loop().run_in_executor(
-            self._threads, self._opened().register, code
+            self._threads, self._require_open().register, code
         )
 
     def session(
@@ -206,7 +206,7 @@ class AsyncDatabase:
             ValueError: ``default_access_mode`` or ``fetch_size`` is invalid.
             RuntimeError: The database has not been opened.
         """
-        session = self._opened().session(
+        session = self._require_open().session(
             default_access_mode=default_access_mode,
             database=database,
             impersonated_user=impersonated_user,
@@ -294,7 +294,9 @@ class AsyncDatabase:
         parameters = merge_parameters(parameters_, named)
         mode = access_mode_of(routing_)
         async with self.session(default_access_mode=mode, database=database_) as session:
-            return await transform(await _retried(lambda: session.run(query_, parameters)))
+            return await transform(
+                await _call_with_retries(lambda: session.run(query_, parameters))
+            )
 
     async def begin(self, *, read_only: bool = False) -> AsyncTransaction:
         """Begin an explicit transaction: ``async with await db.begin() as transaction``.
@@ -410,7 +412,7 @@ class AsyncSession:
             RuntimeError: A transaction is open in this session.
             ClientError: A statement is invalid, or tries to write.
         """
-        return await self._managed(True, work, *args, **kwargs)
+        return await self._run_managed(True, work, *args, **kwargs)
 
     async def execute_write(
         self,
@@ -433,21 +435,21 @@ class AsyncSession:
             RuntimeError: A transaction is open in this session.
             ClientError: A statement is invalid, or violates a constraint.
         """
-        return await self._managed(False, work, *args, **kwargs)
+        return await self._run_managed(False, work, *args, **kwargs)
 
-    async def _managed(
+    async def _run_managed(
         self,
         read_only: bool,
         work: Callable[Concatenate[AsyncTransaction, P], Awaitable[T]],
         *args: P.args,
         **kwargs: P.kwargs,
     ) -> T:
-        async def once() -> T:
+        async def attempt() -> T:
             begun = await self._worker.do(lambda: self._session._begin(read_only))
             async with AsyncTransaction(self._worker, begun) as transaction:
                 return await work(transaction, *args, **kwargs)
 
-        return await _retried(once)
+        return await _call_with_retries(attempt)
 
 
 class AsyncTransaction:
@@ -534,7 +536,7 @@ class AsyncTransaction:
         await self._worker.do(self._transaction.close)
 
 
-async def _retried(work: Callable[[], Awaitable[T]]) -> T:
+async def _call_with_retries(work: Callable[[], Awaitable[T]]) -> T:
     """The asynchronous equivalent of ``RetryPolicy.call``."""
     backoff = Backoff(DEFAULT_RETRY)
     while True:

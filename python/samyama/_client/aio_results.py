@@ -23,7 +23,7 @@ __all__ = ["AsyncResult", "Worker"]
 T = TypeVar("T")
 
 
-async def _wait_despite_cancels(future: asyncio.Future[T]) -> None:
+async def _wait_shielded(future: asyncio.Future[T]) -> None:
     """Shield a session's reset from a second cancellation, which could otherwise allow a partial commit."""
     while not future.done():
         with suppress(asyncio.CancelledError):
@@ -41,7 +41,7 @@ class Worker:
         self._session = session
         #: Without it, statements that ``asyncio.gather`` starts together could get each other's rows.
         self._lock = asyncio.Lock()
-        #: A waiting call was cancelled, so the next call has to end the transaction first.
+        #: A waiting call was cancelled, so the next call must end the transaction first.
         self._is_reset_due = False
 
     async def do(self, work: Callable[[], T]) -> T:
@@ -62,9 +62,9 @@ class Worker:
             return await asyncio.shield(future)
         except asyncio.CancelledError:
             self._session._interrupt()
-            await _wait_despite_cancels(future)
+            await _wait_shielded(future)
             # If the call ended before the interruption reached it, the next call would fail instead.
-            await _wait_despite_cancels(loop.run_in_executor(self._threads(), self._session._reset))
+            await _wait_shielded(loop.run_in_executor(self._threads(), self._session._reset))
             raise
 
     async def _acquire(self) -> None:
@@ -75,7 +75,7 @@ class Worker:
             if self._session._is_in_transaction:
                 self._session._interrupt()
                 self._is_reset_due = True
-                await _wait_despite_cancels(asyncio.ensure_future(self.do(lambda: None)))
+                await _wait_shielded(asyncio.ensure_future(self.do(lambda: None)))
             raise
 
 

@@ -56,7 +56,7 @@ class BoltBackend:
         if options is not None:
             self._auto_commit = True
         elif self._rerouted and _used_database(query) is None:
-            # It is meant for the session's database, of which the new server was not informed.
+            # The statement targets the session's database, which the new server does not know.
             message = "Accessing more than one database per transaction is not allowed: repeat the USE clause."
             raise QueryError(message, codes.ACCESS_MODE, "42NA5")
 
@@ -154,7 +154,7 @@ class BoltBackend:
             kind = OutcomeUnknown if commits and not self._options.get("read_only") else Unreachable
             raise kind(f"{connection.server}: {error}") from None
         except AuthError:
-            # The user was dropped or suspended, which invalidates this connection for good.
+            # The user was dropped or suspended, which invalidates this connection permanently.
             self._connection = None
             raise
         except SamyamaError as error:

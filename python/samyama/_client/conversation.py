@@ -68,8 +68,7 @@ class Conversation:
     def run(self, query: str, parameters: dict[str, Any], options: dict[str, Any] | None) -> Result:
         """Start a statement and fetch its first rows.
 
-        ``options`` are those of an auto-commit statement; None for a statement of the open
-        transaction.
+        ``options`` applies to auto-commit statements, and is None inside a transaction.
         """
         if options is not None:
             self._buffer_open_results()
@@ -151,5 +150,5 @@ class Conversation:
     def _fail(self) -> None:
         """Close all results and reset the backend, which also drains any reply still in flight."""
         self.transaction = None
-        self._end_results("a later statement in the session has failed")
+        self._end_results("a later statement in the session failed")
         self._backend.reset()

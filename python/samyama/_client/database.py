@@ -24,8 +24,8 @@ from samyama._client.base import BaseDatabase
 from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.config.schema import Cluster, Listen, Log, Reads, Settings
 from samyama._engine.procedures import defined, host
-from samyama._engine.procedures.own import OwnProcedures
 from samyama._engine.procedures.user_code import InProcess, ThreadState, UserCode, check_declaration
+from samyama._engine.procedures.user_procedures import UserProcedures
 
 __all__ = ["Database", "open"]
 
@@ -62,7 +62,7 @@ def open(
 
 
 class Database(BaseDatabase):
-    """An embedded database. Its query methods are those of :class:`BaseDatabase`.
+    """An embedded database. It inherits its query methods from :class:`BaseDatabase`.
 
     Args:
         path: The data directory, or None for an in-memory database.
@@ -113,7 +113,7 @@ class Database(BaseDatabase):
         self._thread_state = ThreadState()
         self._registered: WeakSet[InProcess] = WeakSet()
         _core.reserve_standard_streams()
-        self._procedures = OwnProcedures(settings)
+        self._procedures = UserProcedures(settings)
         try:
             document = msgspec.json.encode(settings).decode()
             self._node = _core.Node.start(document, self._procedures.definitions)
@@ -204,7 +204,7 @@ class Database(BaseDatabase):
 
 
 #: Nothing listens here, so `open_lost_member` never contacts a running member.
-_NOWHERE = "127.0.0.1:1"
+_UNREACHABLE_ADDRESS = "127.0.0.1:1"
 _MEMBERS_MAX = 100
 
 
@@ -213,7 +213,7 @@ def open_lost_member(path: str | Path) -> Database:
 
     Reads are ``stale`` and may miss the latest acknowledged writes. Other members are never contacted.
     """
-    dial = {str(id): _NOWHERE for id in range(1, _MEMBERS_MAX)}
+    dial = {str(id): _UNREACHABLE_ADDRESS for id in range(1, _MEMBERS_MAX)}
     settings = Settings(reads=Reads(level="stale"), cluster=Cluster(dial=dial))
     database = Database.__new__(Database)
     database._start(path, settings, "off")

@@ -76,7 +76,7 @@ class Record:
         return list(self._keys)
 
     def values(self, *keys: int | str) -> list[Any]:
-        """Return all values, or only those of the given keys.
+        """Return the values for the given keys, or all values.
 
         Args:
             *keys: Column names or zero-based indexes. The default is all columns.
@@ -88,7 +88,7 @@ class Record:
         return [self[key] for key in keys] if keys else list(self._values)
 
     def items(self, *keys: int | str) -> list[tuple[str, Any]]:
-        """Return pairs of name and value: all, or only those of the given keys.
+        """Return (name, value) pairs for the given keys, or for all columns.
 
         Args:
             *keys: Column names or zero-based indexes. The default is all columns.

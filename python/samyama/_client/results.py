@@ -26,7 +26,7 @@ T = TypeVar("T")
 
 #: The default fetch size, as in Neo4j's driver.
 FETCH_ROWS = 1_000
-#: The same for Arrow, whose rows need less memory.
+#: The fetch size for Arrow, whose rows need less memory.
 ARROW_FETCH_ROWS = 8_192
 
 
@@ -179,7 +179,7 @@ class Result:
         if len(rows) == 2 or (strict and not rows):
             self.consume()
             found = "more" if rows else "none"
-            raise ResultError(f"one row was expected, there is {found}: {self._query}")
+            raise ResultError(f"expected one row, got {found}: {self._query}")
         self.consume()
         return rows[0] if rows else None
 

@@ -158,7 +158,7 @@ class Session:
             ...     session.execute_read(lambda tx: tx.run("MATCH (n) RETURN count(n)").value())
             [0]
         """
-        return self._managed(True, work, *args, **kwargs)
+        return self._run_managed(True, work, *args, **kwargs)
 
     def execute_write(
         self, work: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs
@@ -186,20 +186,20 @@ class Session:
             ...     [session.execute_write(count_up, "visits") for _ in range(3)]
             [1, 2, 3]
         """
-        return self._managed(False, work, *args, **kwargs)
+        return self._run_managed(False, work, *args, **kwargs)
 
-    def _managed(
+    def _run_managed(
         self,
         read_only: bool,
         work: Callable[Concatenate[Transaction, P], T],
         *args: P.args,
         **kwargs: P.kwargs,
     ) -> T:
-        def once() -> T:
+        def attempt() -> T:
             with self._begin(read_only) as transaction:
                 return work(transaction, *args, **kwargs)
 
-        return self._retry.call(once)
+        return self._retry.call(attempt)
 
     def _begin(self, read_only: bool) -> Transaction:
         options = self._options(None, None)

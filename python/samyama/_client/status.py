@@ -128,8 +128,8 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
         """The node's replica of ``system``, in the form that the other databases have."""
         return DatabaseStatus(name=SYSTEM_DATABASE, group=0, **_replica_fields(self))
 
-    def about(self, database: str) -> NodeStatus:
-        """Return this status with the fields that describe ``system`` replaced by those of a database.
+    def for_database(self, database: str) -> NodeStatus:
+        """Return this status with the replica fields describing the given database instead of ``system``.
 
         If the node does not serve that database, the role is ``none`` and the numbers are 0.
         """

@@ -101,7 +101,7 @@ class Counters(Mapping[str, int]):
 
     @property
     def system_updates(self) -> int:
-        """Changes of users, roles and privileges."""
+        """The number of changes to users, roles and privileges."""
         return self._counts.get("system-updates", 0)
 
 

@@ -1,8 +1,8 @@
 """The classes of the syntax tree.
 
-Every node has the position of the text that it was read from: ``start`` and ``end`` count
-characters. The parser builds the tree, and the semantic analysis completes it in place: afterwards
-every variable has a name that is unique in the statement, and no clause has a ``*`` any more.
+Every node has the position of the text that it was read from: ``start`` and ``end`` count characters. The parser builds
+the tree, and the semantic analysis completes it in place: afterwards every variable has a name that is unique in the
+statement, and every ``*`` is expanded.
 """
 
 from __future__ import annotations
@@ -229,7 +229,7 @@ class LabelName(LabelExpr):
 
 @dataclass(slots=True)
 class LabelValue(LabelExpr):
-    """A label or type that is given by a value, which is a name or a list of names.
+    """A dynamic label or type, whose value is a name or a list of names.
 
     It is written ``$(value)``, ``$all(value)`` or ``$any(value)``. ``is_any`` is true for the last
     form.
@@ -273,8 +273,8 @@ class NodePattern(Node):
 class RelationshipPattern(Node):
     """``-[variable:types*length {properties} WHERE where]->``.
 
-    ``length`` is None for a single relationship. For a path of variable length it is the minimum and maximum number
-    of relationships; a maximum of None means that there is no limit. ``direction`` is ``out``, ``in``, ``both``, or
+    ``length`` is None for a single relationship. For a variable-length path it is the minimum and maximum number of
+    relationships; a maximum of None means that there is no limit. ``direction`` is ``out``, ``in``, ``both``, or
     ``arrows`` for ``<-->``.
     """
 
@@ -316,9 +316,9 @@ class Selector(Node):
 class PathPattern(Node):
     """A path: nodes, and the relationships between them.
 
-    ``shortest`` is ``one`` for ``shortestPath()``, ``all`` for ``allShortestPaths()``, and None
-    otherwise. ``mode`` says what the path can contain twice: a ``trail`` no relationship, an ``acyclic`` path no node
-    either, and a ``walk`` both. All paths of a MATCH have the same mode.
+    ``shortest`` is ``one`` for ``shortestPath()``, ``all`` for ``allShortestPaths()``, and None otherwise. ``mode``
+    restricts repetition: a ``trail`` repeats no relationship, an ``acyclic`` path no node either, and a ``walk`` may
+    repeat both. All paths of a MATCH have the same mode.
     """
 
     variable: str | None
@@ -548,15 +548,15 @@ class Batches(Node):
 
 @dataclass(slots=True)
 class Next(Clause):
-    """``NEXT`` between the clauses of two queries. The semantic analysis replaces it by ordinary clauses."""
+    """``NEXT`` between the clauses of two queries. The semantic analysis replaces it with ordinary clauses."""
 
 
 @dataclass(slots=True)
 class Operand(Clause):
-    """A whole query used as a clause: a UNION in braces or beside NEXT, or a part of WHEN.
+    """A whole query used as a clause: a UNION in braces or as an operand of NEXT, or a part of WHEN.
 
     It runs once on all incoming rows, or with ``per_row`` once for each. Its columns are the only variables in scope
-    afterwards. The semantic analysis replaces it by ordinary clauses.
+    afterwards. The semantic analysis replaces it with ordinary clauses.
     """
 
     query: Query
@@ -590,10 +590,10 @@ class Use(Node):
 
 @dataclass(slots=True)
 class SingleQuery(Node):
-    """Clauses without UNION. ``use`` names the graph on which they run, if the text does.
+    """Clauses without UNION. ``use`` names the graph on which they run, if specified.
 
-    On a composite database, ``imports`` holds the variables from outside that such a query can use. With
-    ``keeps_imports`` they stay visible to its end, as in ``CALL (name) { }``; without it, until its next WITH.
+    On a composite database, ``imports`` holds the outer variables that such a query can use. With ``keeps_imports``
+    they stay visible to its end, as in ``CALL (name) { }``; without it, until its next WITH.
     """
 
     clauses: list[Clause]
@@ -634,8 +634,8 @@ class CreateSchema(Command):
 class CreateIndex(CreateSchema):
     """``CREATE INDEX``.
 
-    ``others`` holds the further labels or types of a full-text index. ``name_from`` is the
-    expression that gives the name if the name is a parameter.
+    ``others`` holds the additional labels or types of a full-text index. ``name_from`` is the expression that gives the
+    name if the name is a parameter.
     """
 
     others: list[str] = field(default_factory=list)
@@ -678,7 +678,7 @@ class Show(Command):
     where: Expr | None
     tail: list[Clause]
     names: list[Expr] = field(default_factory=list)
-    #: The key in ``procedures.shown.SHOWN``, and what the other words select.
+    #: The key in ``procedures.show.SHOW_COMMANDS``, and the kinds that the modifiers select.
     target: str = ""
     kinds: list[str] = field(default_factory=list)
 
@@ -795,7 +795,7 @@ class DefineDatabase(Administration):
     wait_seconds: Expr | None = None
     #: The id of the new database's seed.
     seed: Expr | None = None
-    #: The UUID that a database with a seed had before it was restored.
+    #: The original UUID of a restored database.
     uuid: Expr | None = None
     #: The option ``txLogEnrichment``, which controls the change feed.
     capture_mode: Expr | None = None

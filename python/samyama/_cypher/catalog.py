@@ -44,11 +44,11 @@ class Catalog(msgspec.Struct, frozen=True):
     keys: list[str] = []
     #: The indexes that the statement may use.
     indexes: list[IndexInfo] = []
-    #: By label and relationship type: the number of relationships that start at nodes with this
-    #: label, and the number that end there. The type "" stands for all types. The engine leaves out
-    #: pairs of which the statement names neither part, and all pairs if the graph has too many names.
+    #: By label and relationship type: the number of relationships that start at nodes with this label, and the number
+    #: that end there. The type "" stands for all types. The engine omits a pair if the statement names neither its
+    #: label nor its type, and all pairs if the graph has too many names.
     patterns: dict[str, dict[str, tuple[int, int]]] = {}
-    #: The name of the database if that is a composite one, which has no graph of its own. Otherwise empty.
+    #: The database name if it is composite (and so has no graph), otherwise empty.
     composite: str = ""
 
 

@@ -44,11 +44,11 @@ def compile(
     known = decode(catalog) if catalog else Catalog()
     registry = decode_registry(procedures)
 
-    def encoded() -> bytes:
+    def compile_and_encode() -> bytes:
         return plan.encode(compile_plan(text, literals, known, registry, parameter_types))
 
     try:
-        return with_deep_recursion(encoded)
+        return with_deep_recursion(compile_and_encode)
     except RecursionError:
         raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None
 
@@ -69,13 +69,13 @@ def compile_plan(
     spans = [(start, end) for start, end in literals]
     registry = registry or Registry()
 
-    def compiled() -> plan.Plan:
+    def run_phases() -> plan.Plan:
         statement = parse(text, spans)
         known = catalog or Catalog()
         analysis = analyse(text, statement, registry, parameter_types, known.composite)
         return plan_statement(text, statement, known, spans, registry, analysis, without)
 
     try:
-        return with_deep_recursion(compiled)
+        return with_deep_recursion(run_phases)
     except RecursionError:
         raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None

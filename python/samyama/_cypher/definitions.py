@@ -13,21 +13,21 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-__all__ = ["Definition", "definitions_in"]
+__all__ = ["Definition", "read_definitions"]
 
 
 class Definition(NamedTuple):
     description: str
     signature: str
-    #: The words after `` -- `` in the line of the signature, such as ``WRITE``.
-    notes: str
+    #: The flags after `` -- `` on the signature line, such as ``WRITE``.
+    flags: str
     body: str
 
 
-def definitions_in(directory: Path) -> Iterator[Definition]:
+def read_definitions(directory: Path) -> Iterator[Definition]:
     for path in sorted(directory.glob("*.cypher")):
         for block in path.read_text("utf-8").split("\n\n"):
             comments = [line[3:] for line in block.splitlines() if line.startswith("//")]
             if lines := [line for line in block.splitlines() if not line.startswith("//")]:
-                signature, _, notes = lines[0].partition(" -- ")
-                yield Definition(" ".join(comments), signature, notes, "\n".join(lines[1:]))
+                signature, _, flags = lines[0].partition(" -- ")
+                yield Definition(" ".join(comments), signature, flags, "\n".join(lines[1:]))

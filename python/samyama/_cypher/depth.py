@@ -1,7 +1,7 @@
 """Raises Python's recursion limit for deeply nested queries.
 
-The front end processes a query by recursion, with about fifteen calls for each parenthesis. Python's usual limit of a
-thousand calls would therefore reject a query with sixty nested parentheses.
+The front end is recursive, and uses about fifteen frames per parenthesis. Python's default limit of a thousand calls
+would therefore reject a query with sixty nested parentheses.
 
 The limit applies to all threads of the process, and Samyama may be embedded in another program. So the limit is
 raised only for a query that has reached it, and only while that text is being processed.
@@ -23,18 +23,18 @@ __all__ = ["with_deep_recursion"]
 T = TypeVar("T")
 
 #: Enough frames for any query that the parser accepts.
-CALLS_MAX = 30_000
+FRAMES_MAX = 30_000
 
 # Protects the two variables below.
 _lock = Lock()
 # The number of threads that need the raised limit now.
 _users = 0
 # The limit to restore when no thread needs the raised one.
-_usual = 0
+_original_limit = 0
 
 
 def with_deep_recursion(work: Callable[[], T]) -> T:
-    """Runs ``work``. If it exceeds Python's usual recursion limit, runs it again with a higher one.
+    """Runs ``work``. If it exceeds Python's default recursion limit, runs it again with a higher one.
 
     Raises: RecursionError: the higher limit was not enough either.
     """
@@ -49,11 +49,11 @@ def with_deep_recursion(work: Callable[[], T]) -> T:
 @contextmanager
 def _raised_limit() -> Iterator[None]:
     """Raises the limit. Several threads may be inside: the first raises it, the last restores it."""
-    global _users, _usual
+    global _users, _original_limit
     with _lock:
         if not _users:
-            _usual = sys.getrecursionlimit()
-            sys.setrecursionlimit(max(_usual, CALLS_MAX))
+            _original_limit = sys.getrecursionlimit()
+            sys.setrecursionlimit(max(_original_limit, FRAMES_MAX))
         _users += 1
     try:
         yield
@@ -61,5 +61,5 @@ def _raised_limit() -> Iterator[None]:
         with _lock:
             _users -= 1
             # Preserve a limit that the host program set in the meantime.
-            if not _users and sys.getrecursionlimit() == max(_usual, CALLS_MAX):
-                sys.setrecursionlimit(_usual)
+            if not _users and sys.getrecursionlimit() == max(_original_limit, FRAMES_MAX):
+                sys.setrecursionlimit(_original_limit)

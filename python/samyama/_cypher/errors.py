@@ -37,7 +37,7 @@ class Problem(NamedTuple):
 
 # Text and grammar.
 UNEXPECTED_SYNTAX = Problem("UnexpectedSyntax", "42I06")
-UNREADABLE_CHARACTER = Problem("InvalidUnicodeCharacter", "42I06")
+INVALID_CHARACTER = Problem("InvalidUnicodeCharacter", "42I06")
 BAD_UNICODE_ESCAPE = Problem("InvalidUnicodeLiteral", "42I19")
 UNCLOSED_STRING = Problem("UnexpectedSyntax", "42I19")
 UNCLOSED_COMMENT = Problem("UnexpectedSyntax", "42I02")
@@ -57,12 +57,12 @@ UNDEFINED_VARIABLE = Problem("UndefinedVariable", "42N62")
 INACCESSIBLE_VARIABLE = Problem("UndefinedVariable", "42N44")
 NEW_VARIABLE_IN_PREDICATE = Problem("UndefinedVariable", "42N29")
 OUT_OF_PATTERN = Problem("UndefinedVariable", "42I21")
-CREATED_HERE = Problem("UndefinedVariable", "42I58")
+CREATED_IN_SAME_CLAUSE = Problem("UndefinedVariable", "42I58")
 ALREADY_BOUND = Problem("VariableAlreadyBound", "42N59")
 SHADOWED_VARIABLE = Problem("VariableAlreadyBound", "42N07")
 ALREADY_BOUND_NODE = Problem("VariableAlreadyBound", "42N78")
 TYPE_CONFLICT = Problem("VariableTypeConflict", "22N27")
-SAME_RELATIONSHIP_TWICE = Problem("RelationshipUniquenessViolation", "42N68")
+DUPLICATE_RELATIONSHIP = Problem("RelationshipUniquenessViolation", "42N68")
 
 # Types of values.
 WRONG_TYPE = Problem("InvalidArgumentType", "22N01")
@@ -87,7 +87,7 @@ YIELD_STAR_INSIDE = Problem("UnexpectedSyntax", "42I43")
 YIELD_OF_VOID = Problem("UnexpectedSyntax", "42I42")
 
 # Aggregation.
-AGGREGATE_HERE = Problem("InvalidAggregation", "42I24")
+MISPLACED_AGGREGATE = Problem("InvalidAggregation", "42I24")
 AGGREGATE_NOT_PROJECTED = Problem("InvalidAggregation", "42N23")
 AGGREGATE_NESTED = Problem("NestedAggregation", "22N34")
 AGGREGATE_OF_RANDOM = Problem("NonConstantExpression", "22N32")
@@ -95,35 +95,35 @@ AMBIGUOUS_GROUPING = Problem("AmbiguousAggregationExpression", "42I18")
 
 # Projections and the order of clauses.
 NO_ALIAS = Problem("NoExpressionAlias", "42N39")
-SAME_COLUMN_TWICE = Problem("ColumnNameConflict", "42N38")
+DUPLICATE_COLUMN = Problem("ColumnNameConflict", "42N38")
 NOTHING_TO_RETURN = Problem("NoVariablesInScope", "42I37")
-OTHER_COLUMNS = Problem("DifferentColumnsInUnion", "42N39")
+COLUMN_MISMATCH = Problem("DifferentColumnsInUnion", "42N39")
 MIXED_UNION = Problem("InvalidClauseComposition", "42I40")
-BEHIND_RETURN = Problem("InvalidClauseComposition", "42I38")
+CLAUSE_AFTER_RETURN = Problem("InvalidClauseComposition", "42I38")
 WRITE_IN_EXPRESSION = Problem("InvalidClauseComposition", "42N57")
 WRITE_IN_READ_PROCEDURE = Problem("InvalidClauseComposition", "42N57")
 NO_END = Problem("UnexpectedSyntax", "42N71")
 NO_RETURN = Problem("UnexpectedSyntax", "42N71")
 ONE_COLUMN = Problem("UnexpectedSyntax", "42N22")
-BATCHES_NOT_ON_TOP = Problem("InvalidClauseComposition", "42N58")
+NESTED_BATCHES = Problem("InvalidClauseComposition", "42N58")
 BATCHES_IN_UNION = Problem("UnexpectedSyntax", "42N47")
-BATCHES_BEHIND_WRITE = Problem("NotSupported", "42I25")
+BATCHES_AFTER_WRITE = Problem("NotSupported", "42I25")
 STATUS_WITHOUT_ERROR_MODE = Problem("UnexpectedSyntax", "42I36")
 WRITES_ONLY = Problem("InvalidClauseComposition", "42I01")
 BAD_IMPORT = Problem("UnexpectedSyntax", "42I28")
 
 # Graphs.
 MISPLACED_USE = Problem("InvalidClauseComposition", "42N73")
-OTHER_GRAPH_INSIDE = Problem("InvalidClauseComposition", "42N74")
-GRAPH_FUNCTION_HERE = Problem("UnexpectedSyntax", "42N75")
-NO_GRAPH_HERE = Problem("", "42NA1", "SyntaxError", codes.UNSUPPORTED_OPERATION_ERROR)
+NESTED_GRAPH_MISMATCH = Problem("InvalidClauseComposition", "42N74")
+MISPLACED_GRAPH_FUNCTION = Problem("UnexpectedSyntax", "42N75")
+NO_GRAPH_SELECTED = Problem("", "42NA1", "SyntaxError", codes.UNSUPPORTED_OPERATION_ERROR)
 
 # Patterns and updates.
 PARAMETER_MAP = Problem("InvalidParameterUse", "42N32")
 ONE_TYPE = Problem("NoSingleRelationshipType", "42I14")
 NO_DIRECTION = Problem("RequiresDirectedRelationship", "42I56")
 VARIABLE_LENGTH = Problem("CreatingVarLength", "42I41")
-SEVERAL_SELECTED = Problem("UnexpectedSyntax", "42I45")
+SELECTOR_NOT_ALONE = Problem("UnexpectedSyntax", "42I45")
 PATTERN_AS_VALUE = Problem("UnexpectedSyntax", "42I34")
 DELETE_OF_LABEL = Problem("InvalidDelete", "42I26")
 
@@ -167,13 +167,11 @@ class CypherError(Exception):
         return self.message
 
 
-#: Two words are similar if this share of their characters is common to both: twice the number of
-#: common characters, divided by the number of characters of both words.
+#: The similarity threshold: twice the number of common characters, divided by the combined length of both words.
 _SIMILARITY = 0.7
-#: The minimum and maximum length ratio of two similar words. Two words have at most all
-#: characters of the shorter one in common, so words whose lengths differ more cannot be similar.
+#: The range of length ratios within which two words can reach the threshold.
 _LENGTHS = _SIMILARITY / (2 - _SIMILARITY), (2 - _SIMILARITY) / _SIMILARITY
-#: The time of a comparison grows at least with the square of the length, and nobody types longer names.
+#: Comparison time is at least quadratic in the length, and nobody types longer names.
 _NAME_CHARACTERS_MAX = 100
 
 

@@ -27,7 +27,7 @@ class Names:
 #: Matches a placeholder for a slot (``_``) or a stripped literal (``#``), with its number.
 #: Descriptions are built with placeholders, which :func:`details` replaces at the end. No query can
 #: contain the character U+0000 that encloses a placeholder.
-_PLACE = re.compile("\0([_#])([0-9]+)\0")
+_PLACEHOLDER = re.compile("\0([_#])([0-9]+)\0")
 
 
 def _slot(number: int) -> str:
@@ -54,7 +54,7 @@ def details(operator: Any, names: Names | None = None) -> str:
         return ""
     known = names or Names()
     calls = {"_": known.slot, "#": known.literal}
-    return _PLACE.sub(lambda found: calls[found[1]](int(found[2])), described(operator))
+    return _PLACEHOLDER.sub(lambda found: calls[found[1]](int(found[2])), described(operator))
 
 
 def _arrow(direction: str, what: str) -> str:
@@ -72,8 +72,8 @@ def _relationship_scan(operator: p.RelationshipScan) -> str:
 def _id_bounds(slot: int, ids: p.IdBounds | None) -> str:
     if ids is None:
         return ""
-    lower = "" if ids.lower is None else f"{_text(ids.lower)} <= "
-    upper = "" if ids.upper is None else f" <= {_text(ids.upper)}"
+    lower = "" if ids.lower is None else f"{_format(ids.lower)} <= "
+    upper = "" if ids.upper is None else f" <= {_format(ids.upper)}"
     return f" WHERE {lower}id({_slot(slot)}){upper}"
 
 
@@ -88,8 +88,8 @@ def _walk(operator: p.Expand | p.VarLengthExpand) -> str:
     if isinstance(operator, p.VarLengthExpand):
         what += f"*{operator.min}..{'' if operator.max is None else operator.max}"
         into += " pruned" if operator.distinct_ends else ""
-        into += f" where {_text(operator.predicate)}" if operator.predicate else ""
-        into += f" at most {_texts(operator.longest)}" if operator.longest else ""
+        into += f" where {_format(operator.predicate)}" if operator.predicate else ""
+        into += f" at most {_format_all(operator.longest)}" if operator.longest else ""
     return (
         f"({_slot(operator.from_)}){_arrow(operator.direction, what)}({_slot(operator.to)}){into}"
     )
@@ -97,7 +97,7 @@ def _walk(operator: p.Expand | p.VarLengthExpand) -> str:
 
 def _stateful(operator: p.StatefulShortestPath) -> str:
     text = (
-        f"{_text(operator.count)}{' groups' if operator.groups else ''} ({_slot(operator.from_)})"
+        f"{_format(operator.count)}{' groups' if operator.groups else ''} ({_slot(operator.from_)})"
     )
     for segment in operator.segments:
         text += "()".join(
@@ -115,7 +115,7 @@ def _without(operator: p.Eager) -> str:
 
 
 def _hash_join(operator: p.HashJoin) -> str:
-    return _pairs(map(_text, operator.left_keys), operator.right_keys)
+    return _pairs(map(_format, operator.left_keys), operator.right_keys)
 
 
 def _projection(operator: p.Projection) -> str:
@@ -123,54 +123,55 @@ def _projection(operator: p.Projection) -> str:
 
 
 def _pairs(left: Iterable[str], right: Iterable[p.Expression]) -> str:
-    return ", ".join(f"{name} = {_text(other)}" for name, other in zip(left, right, strict=True))
+    return ", ".join(f"{name} = {_format(other)}" for name, other in zip(left, right, strict=True))
 
 
 def _aggregation(operator: p.Aggregation) -> str:
     parts = [
-        f"{_slot(slot)} = {_text(key)}"
+        f"{_slot(slot)} = {_format(key)}"
         for slot, key in zip(operator.key_slots, operator.keys, strict=True)
     ]
     for aggregate in operator.aggregates:
         parts.append(
-            f"{_slot(aggregate.slot)} = {aggregate.function}({_texts(aggregate.arguments)})"
+            f"{_slot(aggregate.slot)} = {aggregate.function}({_format_all(aggregate.arguments)})"
         )
     return ", ".join(parts)
 
 
 def _sort(operator: p.Sort) -> str:
     keys = [
-        _text(key) + (" DESC" if down else "")
-        for key, down in zip(operator.keys, operator.descending, strict=True)
+        _format(key) + (" DESC" if descending else "")
+        for key, descending in zip(operator.keys, operator.descending, strict=True)
     ]
-    return ", ".join(keys) + (f" LIMIT {_text(operator.limit)}" if operator.limit else "")
+    return ", ".join(keys) + (f" LIMIT {_format(operator.limit)}" if operator.limit else "")
 
 
 def _seek(operator: p.NodeIndexSeek | p.RelationshipIndexSeek) -> str:
     """Describes an index seek's condition on each key."""
     texts = [
-        f"{key} = {_text(value)}" for key, value in zip(operator.keys, operator.equal, strict=False)
+        f"{key} = {_format(value)}"
+        for key, value in zip(operator.keys, operator.equal, strict=False)
     ]
     key = operator.keys[min(len(texts), len(operator.keys) - 1)]
     if operator.in_list is not None:
-        texts.append(f"{key} in {_text(operator.in_list)}")
+        texts.append(f"{key} in {_format(operator.in_list)}")
     if operator.prefix is not None:
-        texts.append(f"{key} starts_with {_text(operator.prefix)}")
+        texts.append(f"{key} starts_with {_format(operator.prefix)}")
     if operator.fragment:
-        texts.append(f"{key} may contain {_text(operator.fragment)}")
+        texts.append(f"{key} may contain {_format(operator.fragment)}")
     if operator.area:
-        texts.append(f"{key} may lie in {_text(operator.area)}")
+        texts.append(f"{key} may lie in {_format(operator.area)}")
     if operator.lower is not None:
-        texts.append(f"{key} >{'=' if operator.lower_included else ''} {_text(operator.lower)}")
+        texts.append(f"{key} >{'=' if operator.lower_included else ''} {_format(operator.lower)}")
     if operator.upper is not None:
-        texts.append(f"{key} <{'=' if operator.upper_included else ''} {_text(operator.upper)}")
+        texts.append(f"{key} <{'=' if operator.upper_included else ''} {_format(operator.upper)}")
     texts = texts or [f"{key} is not null"]
     if isinstance(operator, p.NodeIndexSeek) and isinstance(operator.descending, bool):
         texts.append("descending" if operator.descending else "ascending")
     return ", ".join(texts)
 
 
-def _counted(operator: p.CountStore) -> str:
+def _count_store(operator: p.CountStore) -> str:
     def node(label: str | None) -> str:
         return f"(:{label})" if label else "()"
 
@@ -180,47 +181,47 @@ def _counted(operator: p.CountStore) -> str:
     return f"{node(operator.start_label)}-[{types}]->{node(operator.end_label)}"
 
 
-def _texts(expressions: Iterable[p.Expression]) -> str:
-    return ", ".join(map(_text, expressions))
+def _format_all(expressions: Iterable[p.Expression]) -> str:
+    return ", ".join(map(_format, expressions))
 
 
-def _text(expression: Any) -> str:
-    written = _TEXTS.get(type(expression))
-    return written(expression) if written is not None else type(expression).__name__
+def _format(expression: Any) -> str:
+    formatted = _FORMATTERS.get(type(expression))
+    return formatted(expression) if formatted is not None else type(expression).__name__
 
 
 def _comparison(expression: p.Comparison) -> str:
-    parts = [_text(expression.operands[0])]
+    parts = [_format(expression.operands[0])]
     for operator, operand in zip(expression.operators, expression.operands[1:], strict=True):
-        parts += [operator, _text(operand)]
+        parts += [operator, _format(operand)]
     return " ".join(parts)
 
 
 def _has_labels(expression: p.HasLabels) -> str:
     name = expression.labels.name if isinstance(expression.labels, p.LabelName) else "..."
-    return f"{_text(expression.entity)}:{name}"
+    return f"{_format(expression.entity)}:{name}"
 
 
 def _function(expression: p.Function) -> str:
     if expression.name in (p.HAS_ALL_LABELS, p.HAS_ANY_LABEL):
-        entity, value = map(_text, expression.arguments)
+        entity, value = map(_format, expression.arguments)
         return f"{entity}:${'any' if expression.name == p.HAS_ANY_LABEL else ''}({value})"
-    return f"{expression.name}({_texts(expression.arguments)})"
+    return f"{expression.name}({_format_all(expression.arguments)})"
 
 
 def _run_on_graph(operator: p.RunOnGraph) -> str:
     graph = operator.graph
-    name = graph.value if isinstance(graph, p.Literal) else _text(graph)
+    name = graph.value if isinstance(graph, p.Literal) else _format(graph)
     pieces = (piece if isinstance(piece, str) else f"\0#{piece}\0" for piece in operator.text)
     return f"{name}: {''.join(pieces)}"
 
 
 _ARROWS = {"out": ("-", "->"), "in": ("<-", "-"), "both": ("-", "-")}
-#: Writes the description of an operator. Operators that are missing here have no description.
+#: Formatters by operator class. Other operators have no description.
 _DETAILS: dict[type, Callable[[Any], str]] = {
     p.NodeByLabelScan: lambda o: f"{_slot(o.slot)}:{o.label}{_id_bounds(o.slot, o.ids)}",
     p.AllNodesScan: lambda o: f"{_slot(o.slot)}{_id_bounds(o.slot, o.ids)}",
-    p.NodeByIdSeek: lambda o: f"{_slot(o.slot)} = {_text(o.ids)}",
+    p.NodeByIdSeek: lambda o: f"{_slot(o.slot)} = {_format(o.ids)}",
     p.NodeIndexSeek: lambda o: f"{_slot(o.slot)}:{o.label}({_seek(o)})",
     p.RelationshipIndexSeek: _relationship_seek,
     p.RelationshipScan: _relationship_scan,
@@ -228,38 +229,37 @@ _DETAILS: dict[type, Callable[[Any], str]] = {
     p.StatefulShortestPath: _stateful,
     p.Eager: _without,
     p.DynamicLabelNodeLookup: lambda o: (
-        f"{_slot(o.slot)}:$({_text(o.labels)}) {_pairs(o.keys, o.values)}".strip()
+        f"{_slot(o.slot)}:$({_format(o.labels)}) {_pairs(o.keys, o.values)}".strip()
     ),
-    p.CountStore: lambda o: f"{_slot(o.slot)} = {_counted(o)}",
-    p.Delete: lambda o: _texts(o.targets),
+    p.CountStore: lambda o: f"{_slot(o.slot)} = {_count_store(o)}",
+    p.Delete: lambda o: _format_all(o.targets),
     p.Expand: _walk,
     p.VarLengthExpand: _walk,
-    p.Filter: lambda o: _text(o.predicate),
+    p.Filter: lambda o: _format(o.predicate),
     p.Projection: _projection,
     p.Aggregation: _aggregation,
     p.Sort: _sort,
-    p.Skip: lambda o: _text(o.count),
-    p.Limit: lambda o: _text(o.count),
-    p.Unwind: lambda o: f"{_slot(o.slot)} in {_text(o.list)}",
+    p.Skip: lambda o: _format(o.count),
+    p.Limit: lambda o: _format(o.count),
+    p.Unwind: lambda o: f"{_slot(o.slot)} in {_format(o.list)}",
     p.Create: lambda o: f"{len(o.nodes)} nodes, {len(o.relationships)} relationships",
     p.ProcedureCall: lambda o: o.name,
     p.RunOnGraph: _run_on_graph,
 }
-#: Writes an expression. Kinds of expressions that are missing here are shown by the name of the
-#: kind.
-_TEXTS: dict[type, Callable[[Any], str]] = {
+#: Formatters by expression class. Other expressions are shown by class name.
+_FORMATTERS: dict[type, Callable[[Any], str]] = {
     p.Literal: lambda e: "null" if e.value is None else repr(e.value),
     p.Parameter: lambda e: f"${e.name}",
     p.AutoParameter: lambda e: f"\0#{e.index}\0",
     p.Slot: lambda e: f"{_slot(e.slot)}",
-    p.Property: lambda e: f"{_text(e.entity)}.{e.key}",
+    p.Property: lambda e: f"{_format(e.entity)}.{e.key}",
     p.Comparison: _comparison,
-    p.Binary: lambda e: f"({_text(e.left)} {e.operator} {_text(e.right)})",
-    p.And: lambda e: " AND ".join(map(_text, e.operands)),
-    p.Or: lambda e: " OR ".join(map(_text, e.operands)),
-    p.Unary: lambda e: f"{e.operator}({_text(e.operand)})",
+    p.Binary: lambda e: f"({_format(e.left)} {e.operator} {_format(e.right)})",
+    p.And: lambda e: " AND ".join(map(_format, e.operands)),
+    p.Or: lambda e: " OR ".join(map(_format, e.operands)),
+    p.Unary: lambda e: f"{e.operator}({_format(e.operand)})",
     p.Function: _function,
     p.HasLabels: _has_labels,
-    p.Once: lambda e: _text(e.value),
-    p.ListLiteral: lambda e: f"[{_texts(e.items)}]",
+    p.Once: lambda e: _format(e.value),
+    p.ListLiteral: lambda e: f"[{_format_all(e.items)}]",
 }

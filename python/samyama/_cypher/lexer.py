@@ -27,7 +27,7 @@ __all__ = [
     "PARAMETER",
     "QUOTED",
     "STRING",
-    "TYPESET",
+    "TYPOGRAPHIC",
     "Tokens",
     "tokenize",
 ]
@@ -39,7 +39,7 @@ AHEAD_MAX = 4
 
 #: Typographic characters that are accepted in patterns, with the plain character that each stands
 #: for.
-TYPESET = {
+TYPOGRAPHIC = {
     **dict.fromkeys(map(chr, [0xAD, *range(0x2010, 0x2016), 0xFE58, 0xFE63, 0xFF0D]), "-"),
     **dict.fromkeys(map(chr, [0x27E8, 0x3008, 0xFE64, 0xFF1C]), "<"),
     **dict.fromkeys(map(chr, [0x27E9, 0x3009, 0xFE65, 0xFF1E]), ">"),
@@ -50,8 +50,7 @@ _DIGITS = r"[0-9](?>_?[0-9])*+"
 #: They are also atomic, because Python before 3.11.5 does not undo a repetition that fails halfway.
 _SPACE = r"(?>\s+|//[^\r\n]*|/\*.*?\*/)*+"
 _SPACES = re.compile(_SPACE, re.DOTALL)
-#: Matches one token and the white space after it. The number of the matching group says what kind
-#: of token it is.
+#: Matches one token and the white space after it. The matching group identifies the token kind.
 _PATTERN = re.compile(
     r"""
     (?:
@@ -62,10 +61,10 @@ _PATTERN = re.compile(
     | (?P<string>'[^'\\]*(?>\\.[^'\\]*)*+' | "[^"\\]*(?>\\.[^"\\]*)*+")
     | (?P<parameter>\$(?:\w+|`(?>[^`]+|``)*+`))
     | (?P<operator>\.\.|<=|>=|<>|=~|\+=|::|\|\||/(?!\*)|[-+*%^=<>()\[\]{},.:;|&!?$])
-    | (?P<typeset>[TYPESET])
+    | (?P<typeset>[TYPOGRAPHIC])
     | (?P<unreadable>.)
     )
-    """.replace("DIGITS", _DIGITS).replace("TYPESET", "".join(TYPESET))
+    """.replace("DIGITS", _DIGITS).replace("TYPOGRAPHIC", "".join(TYPOGRAPHIC))
     + _SPACE,
     re.VERBOSE | re.DOTALL,
 )
@@ -126,7 +125,7 @@ def tokenize(text: str) -> Tokens:
     tokens = Tokens(text)
     kinds, values, uppers = tokens.kinds, tokens.values, tokens.uppers
     starts, ends = tokens.starts, tokens.ends
-    at = _first(text)
+    at = _first_token_start(text)
     for found in _PATTERN.finditer(text, at):
         group = found.lastindex
         piece = found[group]  # type: ignore[index]
@@ -151,7 +150,7 @@ def tokenize(text: str) -> Tokens:
     return tokens
 
 
-def _first(text: str) -> int:
+def _first_token_start(text: str) -> int:
     """Returns the position of the first token."""
     found = _SPACES.match(text)
     return found.end() if found else 0
@@ -175,7 +174,7 @@ def _add_quoted(tokens: Tokens, piece: str, start: int, end: int) -> None:
 def _unquote(text: str, piece: str, at: int) -> str:
     """Returns the value of a name in backticks.
 
-    As in Neo4j, its only escapes are those with ``u`` and four digits. Unlike there, none of them ends the name.
+    As in Neo4j, its only escapes are those with ``u`` and four digits. Unlike in Neo4j, an escape never ends the name.
     """
 
     def replace(match: re.Match[str]) -> str:
@@ -189,10 +188,10 @@ def _unquote(text: str, piece: str, at: int) -> str:
 
 
 def _reject(tokens: Tokens, _: str, start: int, __: int) -> None:
-    raise _unreadable(tokens.text, start)
+    raise _invalid_input(tokens.text, start)
 
 
-def _unreadable(text: str, at: int) -> CypherError:
+def _invalid_input(text: str, at: int) -> CypherError:
     if text.startswith("/*", at):
         return CypherError(text, at, "Unterminated comment", e.UNCLOSED_COMMENT)
     if text[at] in "'\"`":
@@ -205,7 +204,7 @@ def _unreadable(text: str, at: int) -> CypherError:
             text,
             at,
             f"Invalid character '{text[at]}' (U+{code:04X})",
-            e.UNREADABLE_CHARACTER,
+            e.INVALID_CHARACTER,
         )
     return CypherError(text, at, f"Invalid input '{text[at]}'", e.UNEXPECTED_SYNTAX)
 
@@ -242,14 +241,14 @@ def _add_number(tokens: Tokens, piece: str, start: int, end: int) -> None:
     tokens.add(INTEGER, value, "", start, end)
 
 
-def _add_typeset(tokens: Tokens, piece: str, start: int, end: int) -> None:
-    tokens.add(OPERATOR, piece, TYPESET[piece], start, end)
+def _add_typographic(tokens: Tokens, piece: str, start: int, end: int) -> None:
+    tokens.add(OPERATOR, piece, TYPOGRAPHIC[piece], start, end)
 
 
 def _unescape(text: str, piece: str, start: int, *, is_name: bool = False) -> str:
     """Returns the value of a string token.
 
-    An escape that Cypher does not know stays as written: ``'\\d'`` is a backslash and a d.
+    Unknown escapes are preserved: ``'\\d'`` is a backslash and a d.
     """
     body = piece[1:-1]
     if "\\" not in body:
@@ -283,6 +282,6 @@ _READERS = {
     _PATTERN.groupindex["quoted"]: _add_quoted,
     _PATTERN.groupindex["string"]: _add_string,
     _PATTERN.groupindex["parameter"]: _add_parameter,
-    _PATTERN.groupindex["typeset"]: _add_typeset,
+    _PATTERN.groupindex["typeset"]: _add_typographic,
     _PATTERN.groupindex["unreadable"]: _reject,
 }

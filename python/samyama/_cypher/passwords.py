@@ -11,7 +11,7 @@ __all__ = ["may_set_password"]
 
 #: Such a statement matches several of these, so that a typo does not defeat them all. ``p[adorsw]{5,8}`` is PASSWORD
 #: with letters omitted, doubled or transposed.
-_SIGNS = re.compile(
+_PATTERNS = re.compile(
     r"""
       \b(?:CREATE|REPLACE|ALTER|ALTER\s+CURRENT)\s+USER\b(?!\s*=|\s+ON\s+DBMS)
     | \bSET\s+(?:\w+\s+)?p[adorsw]{5,8}\b(?!\s*[.:]|\s+ON\s+DBMS)
@@ -28,4 +28,4 @@ def may_set_password(text: str) -> bool:
     >>> may_set_password("CRATE USER ada SET PASWORD 'secret"), may_set_password("RETURN n.password")
     (True, False)
     """
-    return _SIGNS.search(text) is not None
+    return _PATTERNS.search(text) is not None

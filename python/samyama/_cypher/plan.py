@@ -63,7 +63,7 @@ class Node_(msgspec.Struct, frozen=True, tag_field="op", forbid_unknown_fields=T
 
 
 class Literal(Node_, tag="Literal", frozen=True):
-    """A null, boolean, integer, float or string, encoded as MessagePack has them (NaN and infinities included)."""
+    """A null, boolean, integer, float or string, in its native MessagePack encoding (NaN and infinities included)."""
 
     value: bool | int | float | str | None
 
@@ -302,7 +302,7 @@ class Argument(Operator_, tag="Argument", frozen=True):
 
 
 class IdBounds(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Bounds of the ids that a scan returns, both included. They use no slots. A filter has to follow."""
+    """Inclusive bounds on the ids that a scan returns. They use no slots. A filter must follow."""
 
     lower: Expression | None
     upper: Expression | None
@@ -326,10 +326,9 @@ class NodeByLabelScan(Operator_, tag="NodeByLabelScan", frozen=True):
 
 
 class DynamicLabelNodeLookup(Operator_, tag="DynamicLabelNodeLookup", frozen=True):
-    """Finds nodes whose labels are given as values, by an index or a label that it chooses when it runs.
+    """Finds nodes by dynamic labels, choosing an index or a label scan at run time.
 
-    It returns at least the nodes with all ``labels`` whose properties ``keys`` equal ``values``. A filter has to
-    follow.
+    It returns at least the nodes with all ``labels`` whose properties ``keys`` equal ``values``. A filter must follow.
     """
 
     input: Operator
@@ -374,11 +373,11 @@ class NodeIndexSeek(Operator_, tag="NodeIndexSeek", frozen=True):
     upper: Expression | None = None
     upper_included: bool = False
     prefix: Expression | None = None
-    #: A string that the value should contain. The seek may return other rows too, so a filter has to follow.
+    #: A string that the value should contain. The seek may return other rows too, so a filter must follow.
     fragment: Expression | None = None
-    #: The two corners of a box in which the value should lie, as a list. A filter has to follow.
+    #: The two corners of a box in which the value should lie, as a list. A filter must follow.
     area: Expression | None = None
-    #: If this is given, the nodes come in the order of their keys. Only for a range, or everything, of a single key.
+    #: If set, nodes are returned in key order. Requires a range or full scan of a single-key index.
     descending: bool | None = None
 
 
@@ -403,9 +402,9 @@ class RelationshipIndexSeek(Operator_, tag="RelationshipIndexSeek", frozen=True)
     upper: Expression | None = None
     upper_included: bool = False
     prefix: Expression | None = None
-    #: A string that the value should contain. The seek may return other rows too, so a filter has to follow.
+    #: A string that the value should contain. The seek may return other rows too, so a filter must follow.
     fragment: Expression | None = None
-    #: The two corners of a box in which the value should lie, as a list. A filter has to follow.
+    #: The two corners of a box in which the value should lie, as a list. A filter must follow.
     area: Expression | None = None
 
 
@@ -562,7 +561,7 @@ class PathSegment(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class StatefulShortestPath(Operator_, tag="StatefulShortestPath", frozen=True):
-    """Finds the shortest paths of a pattern from one node to each other one, for selectors such as ``SHORTEST 3``.
+    """Finds a pattern's shortest paths from one node to every other, for selectors such as ``SHORTEST 3``.
 
     For each end node it returns ``count`` paths or, with ``groups``, all paths of ``count`` lengths. Paths for which
     ``predicate`` is not true do not count.
@@ -570,13 +569,13 @@ class StatefulShortestPath(Operator_, tag="StatefulShortestPath", frozen=True):
 
     input: Operator
     from_: int = msgspec.field(name="from")
-    #: In the order of the search.
+    #: In search order.
     segments: list[PathSegment]
     #: The end of the last segment already holds a node, at which the path must end.
     into: bool
     count: Expression
     groups: bool = False
-    #: The search runs against the order of the pattern, so all lists are reversed.
+    #: The search traverses the pattern backwards, so all lists are reversed.
     reversed: bool = False
     #: Only the end and the length of one shortest path are needed. The slot for the relationships of the only
     #: segment receives that length.
@@ -664,13 +663,13 @@ class Distinct(Operator_, tag="Distinct", frozen=True):
 
 
 class Sort(Operator_, tag="Sort", frozen=True):
-    """Sorts the rows by Cypher's order of values. The sort is stable. With ``limit`` only the first rows are kept."""
+    """Sorts rows stably by Cypher's value ordering. With ``limit`` only the first rows are kept."""
 
     input: Operator
     keys: list[Expression]
     descending: list[bool]
     limit: Expression | None = None
-    #: The input is in the order of the first key already, so it need not be read to its end.
+    #: The input is already sorted by the first key, so the sort can stop early.
     presorted: bool = False
     #: Slots that are never read again, and are dropped from buffered rows.
     dead: list[int] = []
@@ -777,7 +776,7 @@ class CreateNode(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     slot: int
     labels: list[str]
     properties: Expression | None
-    #: Further labels as expressions, each of which gives a name or a list of names.
+    #: Dynamic labels. Each expression evaluates to a name or a list of names.
     label_values: list[Expression] = []
 
 
@@ -955,7 +954,7 @@ class RunOnGraph(Operator_, tag="RunOnGraph", frozen=True):
 
 
 class CountStore(Operator_, tag="CountStore", frozen=True):
-    """Writes an exact count, which the store keeps, into ``slot``. Nothing is scanned.
+    """Writes an exact count from the count store into ``slot``, without scanning.
 
     The count is the number of nodes with ``label``, or the number of relationships of ``types``
     between nodes with ``start_label`` and ``end_label``. At most one of the last two can be given.
@@ -980,11 +979,11 @@ class CreateIndex(Operator_, tag="CreateIndex", frozen=True):
     label: str
     keys: list[str]
     if_not_exists: bool
-    #: Further labels or types of a full-text index.
+    #: Additional labels or types of a full-text index.
     others: list[str] = []
     #: The settings that ``admin.indexOptions`` derived from OPTIONS.
     options: Expression | None = None
-    #: Gives the name when the statement runs, if ``name`` is a parameter.
+    #: Evaluates to the name at run time, if the name is a parameter.
     name_from: Expression | None = None
 
 
@@ -1031,7 +1030,7 @@ class DropConstraint(Operator_, tag="DropConstraint", frozen=True):
 class ProduceResults(Operator_, tag="ProduceResults", frozen=True):
     """The top of every plan: the slots of the result's columns, in order.
 
-    A statement without columns runs to its end, and its rows are dropped.
+    A statement without columns runs to completion, and its rows are dropped.
     """
 
     input: Operator
@@ -1135,8 +1134,8 @@ class UnknownName(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Notification(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A warning that is sent with every result of the plan.
 
-    ``offset`` counts from 0, ``line`` and ``column`` from 1. ``unknown`` is set if the warning is
-    about an unknown name. The engine leaves the warning out once the graph has that name.
+    ``offset`` counts from 0, ``line`` and ``column`` from 1. ``unknown`` is set if the warning is about an unknown
+    name. The engine omits the warning once the graph has that name.
     """
 
     code: str
@@ -1152,10 +1151,10 @@ class Notification(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Batched(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One stage of a statement of several transactions, such as ``CALL { } IN TRANSACTIONS`` and what precedes it.
+    """One stage of a multi-transaction statement, such as ``CALL { } IN TRANSACTIONS`` and what precedes it.
 
-    The rows of ``outer`` are split into batches of ``rows``. ``inner`` runs once for each batch, in a transaction of
-    its own. It gets the batch in the parameter ``\\0rows``, as a list of rows, each of which is a list of its
+    The rows of ``outer`` are split into batches of ``rows``. ``inner`` runs once for each batch, in its own
+    transaction. It gets the batch in the parameter ``\\0rows``, as a list of rows, each of which is a list of its
     columns. It returns the columns of ``outer`` and then its own.
 
     The next stage, or the root of the plan, gets the rows of all batches in the same parameter. With ``status``
@@ -1163,8 +1162,8 @@ class Batched(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """
 
     outer: Plan
-    #: None if ``outer`` writes, and is one transaction, or calls a procedure that commits transactions by itself.
-    #: The rows of the stage are then those of ``outer``.
+    #: None if ``outer`` writes in a single transaction, or calls a procedure that commits its own. The stage then
+    #: returns ``outer``'s rows.
     inner: Plan | None
     rows: Expression
     #: What to do when a batch fails: fail as well, continue with the next batch, or stop without an
@@ -1176,7 +1175,7 @@ class Batched(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class UsedGraph(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A graph that a USE names, as the query writes it."""
+    """A graph named by USE, as written in the query."""
 
     name: str
     #: A function names the graph, which only composite databases allow.
@@ -1200,7 +1199,7 @@ class NamesRead(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Administration(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What the session has to do around a command. All expressions are literals or parameters."""
+    """The session's work before and after a command. All expressions are literals or parameters."""
 
     #: The session hashes it, unless it is encrypted, and passes the hash in the parameter ``\0password``.
     password: Expression | None = None
@@ -1235,7 +1234,7 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: one expression because their values are equal.
     fits_other_literals: bool = True
     #: The privileges that a user needs to run the plan, as pairs of an action and the name of the procedure, function
-    #: or user that it is about (or an empty string). Privileges to read and change nodes and relationships are not
+    #: or user that it applies to (or an empty string). Privileges to read and change nodes and relationships are not
     #: listed, because the graph itself checks them.
     requires: list[tuple[str, str]] = []
     #: None unless the statement is a command that changes the database ``system``.
@@ -1252,8 +1251,8 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     database: str | None = None
     #: The graphs that USE names later in the statement. The plan is valid only if all of them are its own database.
     graphs: list[UsedGraph] = []
-    #: With None, the plan runs row by row. So does one that writes, that has more than 128
-    #: slots, or that nests more than 100 levels deep.
+    #: None selects the row runtime, which also runs plans that write, have more than 128 slots, or nest more than 100
+    #: levels deep.
     chunks: Chunks | None = None
     #: Only given with ``chunks``, because the column runtime records no reads.
     names_read: NamesRead | None = None

@@ -9,7 +9,7 @@ from samyama._cypher import plan as p
 
 __all__ = ["render"]
 
-_HEAD = """# Execution plans: EXPLAIN and PROFILE
+_INTRODUCTION = """# Execution plans: EXPLAIN and PROFILE
 
 `EXPLAIN` in front of a query shows its plan without running it. `PROFILE` runs the query, and shows for each operator
 how many rows it returned, how often it accessed the graph, and how long it took. Read a plan from the bottom to the
@@ -53,11 +53,11 @@ Warnings accompany the result as notifications and GQL statuses. Drivers can dis
 def render() -> str:
     """Returns the whole page as Markdown."""
     kinds = sorted(get_args(p.Operator), key=lambda kind: kind.__name__)
-    rows = [f"| `{kind.__name__}` | {_first(kind)} |\n" for kind in kinds]
-    return _HEAD + "".join(rows) + _WARNINGS
+    rows = [f"| `{kind.__name__}` | {_first_paragraph(kind)} |\n" for kind in kinds]
+    return _INTRODUCTION + "".join(rows) + _WARNINGS
 
 
-def _first(value: object) -> str:
+def _first_paragraph(value: object) -> str:
     """Returns the first paragraph of a docstring as Markdown."""
     text = (inspect.getdoc(value) or "").split("\n\n")[0]
     return " ".join(text.split()).replace("``", "`").replace("|", "\\|")

@@ -1,8 +1,8 @@
 """The table of all privileges, and the table of what each kind of statement requires.
 
-The names of the actions are those that SHOW PRIVILEGES shows in its column ``action``, as in Neo4j.
-Some actions contain others: ``write`` contains ``create_element``. Which contains which is decided
-in ``crates/graph/src/security/actions.rs``, because the engine checks privileges.
+The names of the actions are those that SHOW PRIVILEGES shows in its column ``action``, as in Neo4j. Some actions
+contain others: ``write`` contains ``create_element``. The hierarchy is defined in
+``crates/graph/src/security/actions.rs``, because the engine checks privileges.
 """
 
 from __future__ import annotations
@@ -13,15 +13,15 @@ from dataclasses import dataclass
 
 __all__ = [
     "COMMANDS",
-    "OWN_FUNCTIONS",
+    "EXTENSION_PREFIXES",
     "PRIVILEGES",
     "Privilege",
     "find",
 ]
 
-#: One privilege per line: its target, the action, how SHOW PRIVILEGES AS COMMANDS writes it, what follows these words
-#: (``properties``, ``labels``, ``entities``, ``users``, ``PROCEDURE``, ``FUNCTION`` or ``SETTING``), and a pattern of
-#: all ways to write it. Without a pattern there is only one way.
+#: One privilege per line: its target, the action, its keywords in SHOW PRIVILEGES AS COMMANDS, its argument kinds
+#: (``properties``, ``labels``, ``entities``, ``users``, ``PROCEDURE``, ``FUNCTION`` or ``SETTING``), and optionally a
+#: regular expression for its accepted spellings.
 _TABLE = """
 GRAPH | traverse | TRAVERSE | entities
 GRAPH | read | READ | properties entities
@@ -109,10 +109,10 @@ class Privilege:
     #: ``GRAPH``, ``DATABASE``, ``DBMS`` or ``DATA``.
     on: str
     action: str
-    #: How SHOW PRIVILEGES AS COMMANDS writes it.
+    #: Its keywords in SHOW PRIVILEGES AS COMMANDS.
     words: str
     #: The arguments that follow the keywords.
-    takes: frozenset[str]
+    argument_kinds: frozenset[str]
     pattern: re.Pattern[str]
 
 
@@ -130,8 +130,8 @@ PRIVILEGES = tuple(_read(line) for line in _TABLE.strip().replace("| |", "|  |")
 def find(words: str) -> tuple[int, list[Privilege]]:
     """Finds the privileges that an uppercase string begins with.
 
-    Returns the number of words that name them, and all privileges that these words can mean. ``ALL`` means one on
-    graphs, one on databases and one on the DBMS. The longest match wins: ``CREATE USER`` is not ``CREATE``.
+    Returns the number of words matched, and all candidates: ``ALL`` can be a graph, database or DBMS privilege. The
+    longest match wins: ``CREATE USER`` is not ``CREATE``.
     """
     found = [(privilege.pattern.match(words), privilege) for privilege in PRIVILEGES]
     ends = {privilege: match.end() for match, privilege in found if match}
@@ -141,8 +141,7 @@ def find(words: str) -> tuple[int, list[Privilege]]:
     ]
 
 
-#: The actions that a command requires, by its first words. What ALTER USER requires depends on what it
-#: alters, and is listed by the clause.
+#: The actions that each command requires, keyed by its leading keywords. ALTER USER is listed per clause.
 COMMANDS: Mapping[str, tuple[str, ...]] = {
     "CREATE INDEX": ("create_index",),
     "DROP INDEX": ("drop_index",),
@@ -186,6 +185,5 @@ COMMANDS: Mapping[str, tuple[str, ...]] = {
     "LOAD CSV": ("load",),
 }
 
-#: A call of a function whose name begins like this requires ``execute_function``. All other functions
-#: belong to the language, and everybody may call them.
-OWN_FUNCTIONS = ("apoc.", "gds.")
+#: Functions with these prefixes require ``execute_function``. The rest are part of the language and need no privilege.
+EXTENSION_PREFIXES = ("apoc.", "gds.")

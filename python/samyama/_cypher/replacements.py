@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from fnmatch import fnmatchcase
 
-__all__ = ["advice_for"]
+__all__ = ["replacement_hint"]
 
 #: Keyed by lower-case name pattern. The first match wins.
-_INSTEAD = {
+_REPLACEMENTS = {
     "apoc.algo.dijkstrawithdefaultweight": "apoc.algo.dijkstra, whose fifth argument is the default",
     "apoc.algo.astar*": "apoc.algo.dijkstra",
     "apoc.coll.reverse": "reverse(list)",
@@ -39,15 +39,15 @@ _INSTEAD = {
 }
 
 
-def advice_for(name: str) -> str:
-    """Returns the end of the message about an unknown name, or an empty string.
+def replacement_hint(name: str) -> str:
+    """Returns a hint to append to an unknown-name error, or an empty string.
 
-    >>> advice_for("apoc.coll.reverse")
+    >>> replacement_hint("apoc.coll.reverse")
     '. Instead, use reverse(list)'
     """
     found = (
         replacement
-        for pattern, replacement in _INSTEAD.items()
+        for pattern, replacement in _REPLACEMENTS.items()
         if fnmatchcase(name.lower(), pattern)
     )
     return next((f". Instead, use {replacement}" for replacement in found), "")

@@ -3,8 +3,7 @@
 There are two exceptions. ``exit``, ``quit`` and ``help`` need no colon, and ``:auto`` is followed
 by a Cypher statement and ends with it.
 
-A semicolon inside a string, a quoted name or a comment does not end a statement. This module
-understands nothing else of Cypher.
+A semicolon inside a string, a quoted name or a comment does not end a statement. This module does no other parsing.
 """
 
 from __future__ import annotations
@@ -26,8 +25,8 @@ _CLOSING = {
     "/*": re.compile(r".*?\*/", re.DOTALL),
 }
 #: The spaces and comments that may precede a statement.
-_BEFORE = re.compile(r"(?:\s|//[^\r\n]*[\r\n]|/\*.*?\*/)*", re.DOTALL)
-_WORD_ALONE = re.compile(r"(exit|quit|help)\s*;?\s*\Z", re.IGNORECASE)
+_LEADING_TRIVIA = re.compile(r"(?:\s|//[^\r\n]*[\r\n]|/\*.*?\*/)*", re.DOTALL)
+_BARE_COMMAND = re.compile(r"(exit|quit|help)\s*;?\s*\Z", re.IGNORECASE)
 _PREFIX = re.compile(r":auto\b")
 _NOTHING = re.compile(r"(?:\s|//[^\r\n]*(?:[\r\n]|\Z)|/\*.*?\*/)*\Z", re.DOTALL)
 
@@ -108,7 +107,7 @@ class Splitter:
     @staticmethod
     def _begin(text: str) -> int:
         """Return the offset after the spaces and comments at the start of ``text``."""
-        before = _BEFORE.match(text)
+        before = _LEADING_TRIVIA.match(text)
         return before.end() if before else 0
 
     def _line_of(self, text: str) -> int:
@@ -134,6 +133,6 @@ def _command(text: str) -> str | None:
     (':begin', ':exit', None)
     """
     text = text.strip()
-    if word := _WORD_ALONE.match(text):
+    if word := _BARE_COMMAND.match(text):
         return f":{word[1].lower()}"
     return text.rstrip(";").rstrip() if text.startswith(":") else None

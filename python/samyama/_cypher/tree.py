@@ -28,7 +28,7 @@ _PLAIN = (
     "bool | int | float | str | None",
 )
 _SEQUENCES = (list, tuple)
-#: Fields that ``signature`` ignores, because they do not say what a node means.
+#: Fields that ``signature`` ignores, because they do not affect meaning.
 _POSITION_FIELDS = ("start", "end", "auto", "stripped")
 
 
@@ -123,7 +123,7 @@ def children(node: ast.Node) -> Sequence[ast.Node]:
 
 
 def _gather(values: Iterable[Any], found: list[ast.Node]) -> None:
-    """Appends the nodes of a sequence to ``found``, those of nested sequences too."""
+    """Appends a sequence's nodes to ``found``, recursing into nested sequences."""
     for value in values:
         if isinstance(value, ast.Node):
             found.append(value)
@@ -218,17 +218,17 @@ def transform(node: ast.Node, replace: Callable[[ast.Node], ast.Node | None]) ->
         return found
     for name in _fields(type(node)):
         value = getattr(node, name)
-        changed = _transformed(value, replace)
+        changed = _transform_value(value, replace)
         if changed is not value:
             setattr(node, name, changed)
     return node
 
 
-def _transformed(value: Any, replace: Callable[[ast.Node], ast.Node | None]) -> Any:
+def _transform_value(value: Any, replace: Callable[[ast.Node], ast.Node | None]) -> Any:
     if isinstance(value, ast.Node):
         return transform(value, replace)
     if isinstance(value, list):
-        return [_transformed(item, replace) for item in value]
+        return [_transform_value(item, replace) for item in value]
     if isinstance(value, tuple):
-        return tuple(_transformed(item, replace) for item in value)
+        return tuple(_transform_value(item, replace) for item in value)
     return value

@@ -428,7 +428,7 @@ ERROR_CODES = (
     ),
 )
 
-HEAD = """# Error codes
+INTRODUCTION = """# Error codes
 
 Every error has a Neo4j status code and a GQL status. A `TransientError` means that nothing was committed, and drivers
 retry it. The Python API raises the classes in `samyama.errors`. For query errors, the diagnostic record includes
@@ -445,7 +445,7 @@ _FAMILIES = {
 
 def render() -> str:
     """Return the whole reference page as Markdown."""
-    parts = [HEAD]
+    parts = [INTRODUCTION]
     for family, codes in groupby(sorted(ERROR_CODES), key=lambda code: code.code.split(".")[0]):
         parts.append(
             f"\n## {_FAMILIES[family]}\n\n| code | GQL status | class | meaning | what to do |\n"

@@ -18,7 +18,7 @@ from samyama._transfer.graph_source import COUNT_NODES
 from samyama._transfer.pipeline import Progress, Row, RowSource
 from samyama._transfer.schema import show_schema
 from samyama._transfer.selection import name_pattern
-from samyama._transfer.visibility import is_samyama, privileges_cover_graph, sees_everything
+from samyama._transfer.visibility import has_full_visibility, is_samyama, privileges_cover_graph
 from samyama.errors import ClientError, OutcomeUnknown, Rejected, SamyamaError, TransientError
 
 __all__ = ["BatchSink", "CypherSink", "NotEmpty", "ScriptSink", "TransactionSink", "require_empty"]
@@ -238,7 +238,7 @@ def require_empty(session: Session) -> None:
 
     _require_no_nodes(session)
     if is_samyama(session):
-        is_visible = sees_everything(session)
+        is_visible = has_full_visibility(session)
     else:
         is_visible = privileges_cover_graph(read, read("CALL db.info() YIELD name")[0]["name"])
     if not is_visible:

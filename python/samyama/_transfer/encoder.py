@@ -10,7 +10,7 @@ from typing import IO, Any, TypeVar
 
 from samyama import _core
 from samyama._base.escaping import quoted_name
-from samyama._client.admin import PIECE_BYTES
+from samyama._client.admin import CHUNK_BYTES
 from samyama._transfer.errors import BadInput
 
 __all__ = ["Batch", "Buffers", "EncodedSeed", "InconsistentIds", "Row", "SeedEncoder", "grouped"]
@@ -39,11 +39,11 @@ class EncodedSeed:
     nodes: int = 0
     relationships: int = 0
 
-    def pieces(self) -> Iterator[bytes]:
+    def chunks(self) -> Iterator[bytes]:
         yield self.header
         self.spool.seek(0)
-        while piece := self.spool.read(PIECE_BYTES):
-            yield piece
+        while chunk := self.spool.read(CHUNK_BYTES):
+            yield chunk
         yield self.trailer
 
 

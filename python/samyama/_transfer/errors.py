@@ -2,10 +2,10 @@
 
 from samyama.errors import CheckFailed
 
-__all__ = ["BackupDamaged", "BadInput"]
+__all__ = ["CorruptBackup", "BadInput"]
 
 
-class BackupDamaged(CheckFailed):
+class CorruptBackup(CheckFailed):
     """A backup or an archive is corrupt or incomplete."""
 
 

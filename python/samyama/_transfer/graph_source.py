@@ -11,7 +11,7 @@ from samyama._client.session import Transaction
 from samyama._transfer.pipeline import Row, RowSource
 from samyama._transfer.schema import SchemaStatement, show_schema
 from samyama._transfer.selection import ALL_IDS, Selection
-from samyama._transfer.visibility import PartialView, sees_everything
+from samyama._transfer.visibility import PartialView, has_full_visibility
 
 if TYPE_CHECKING:
     from samyama._transfer.parquet.table import Table
@@ -114,5 +114,5 @@ class GraphSource(RowSource):
         self._check()
 
     def _check(self) -> None:
-        if not sees_everything(self.transaction):
+        if not has_full_visibility(self.transaction):
             raise PartialView.of("the database")

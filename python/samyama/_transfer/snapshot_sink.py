@@ -160,7 +160,7 @@ def _build(
     """Load a graph into a private embedded database, and create its schema, which validates the constraints."""
     progress("verifying the graph and writing its snapshot")
     with create_private(directory / "SEED") as file:
-        file.writelines(seed.pieces())
+        file.writelines(seed.chunks())
     with Database(directory) as database:
         # This waits until the node is the leader, and so has started its log.
         database.execute(COUNT_NODES).consume()

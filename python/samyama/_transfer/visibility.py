@@ -13,7 +13,7 @@ __all__ = [
     "PartialView",
     "is_samyama",
     "privileges_cover_graph",
-    "sees_everything",
+    "has_full_visibility",
     "show_if_supported",
 ]
 
@@ -33,7 +33,7 @@ class PartialView(Rejected):
         )
 
 
-def sees_everything(runner: Session | Transaction) -> bool:
+def has_full_visibility(runner: Session | Transaction) -> bool:
     """Covers all statements of the transaction so far, so it also detects a DENY that has been revoked again."""
     return bool(runner.run("CALL samyama.seesEverything()").value()[0])
 
@@ -60,7 +60,7 @@ def show_if_supported(show: _Show, command: str) -> list[dict[str, Any]] | None:
 
 
 def privileges_cover_graph(show: _Show, name: str) -> bool:
-    """Like :func:`sees_everything` for the database ``name``, using only commands that Neo4j has too."""
+    """Like :func:`has_full_visibility` for the database ``name``, using only commands that Neo4j has too."""
     if not show("SHOW CURRENT USER"):
         return True  # Authentication is off.
     if (rows := show_if_supported(show, "SHOW USER PRIVILEGES")) is None:

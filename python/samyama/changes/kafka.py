@@ -35,7 +35,7 @@ class KafkaSink:
             ) from None
         self._kafka, self._options = confluent_kafka, options
         self._topic, self._positions, self._database = topic, f"{topic}.position", database
-        with self._translating():
+        with self._translate_errors():
             self._create_topics(admin)
             self._producer = confluent_kafka.Producer(
                 options | {"transactional.id": f"samyama-{topic}"}
@@ -44,7 +44,7 @@ class KafkaSink:
             self._producer.init_transactions(TIMEOUT_S)
 
     @contextmanager
-    def _translating(self) -> Iterator[None]:
+    def _translate_errors(self) -> Iterator[None]:
         try:
             yield
         except self._kafka.KafkaException as error:
@@ -71,7 +71,7 @@ class KafkaSink:
         }
         position, kafka = None, self._kafka
         with (
-            self._translating(),
+            self._translate_errors(),
             closing(
                 kafka.Consumer(self._options | reading | {"isolation.level": "read_committed"})
             ) as consumer,
@@ -108,7 +108,7 @@ class KafkaSink:
             if change.event["operation"] == "d":
                 # A tombstone lets compaction remove the key.
                 messages.append((self._topic, key, None))
-        with self._translating():
+        with self._translate_errors():
             self._producer.begin_transaction()
             for topic, key, value in messages:
                 self._producer.produce(topic, value, key)

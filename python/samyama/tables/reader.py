@@ -91,7 +91,7 @@ class TableReader:
         as_of: int | None = None,
     ) -> None:
         self._server, self._retry = server, RetryPolicy(server.retry_s)
-        #: The entities whose ids are split into ranges. None for a query that is read at once.
+        #: The entities whose ids are split into ranges. None for a query that is not partitioned.
         self._entities = _entities(label, type, query, parameters or {})
         self._is_query = query is not None
         self._members, self._database_id, self._scope, latest = self._retry.call(self._locate)
@@ -102,7 +102,7 @@ class TableReader:
             self._table = self._run_step(partial(Table.infer, selection=self._entities))
         else:
             self._table = self._run_step(
-                lambda transaction: _of_query(transaction, query, parameters or {})
+                lambda transaction: _infer_query_table(transaction, query, parameters or {})
             )
 
     @property
@@ -275,7 +275,9 @@ def _entities(
     return None if type is None else Selection.of_relationships(type)
 
 
-def _of_query(transaction: Transaction, query: str, parameters: Mapping[str, Any]) -> Table:
+def _infer_query_table(
+    transaction: Transaction, query: str, parameters: Mapping[str, Any]
+) -> Table:
     """Infer a query's columns, in RETURN order. A column that is always null gets the type string."""
     bounds = dict.fromkeys(_BOUNDS, 0)
     keys = transaction.run(f"EXPLAIN {query}", {**parameters, **bounds}).keys()

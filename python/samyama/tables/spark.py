@@ -69,7 +69,7 @@ class SamyamaDataSource(datasource.DataSource):  # type: ignore[misc]
     def __init__(self, options: Mapping[str, str]) -> None:
         super().__init__(options)
         is_write = "statement" in options
-        arguments = _parsed(options, _WRITE_OPTIONS if is_write else _READ_OPTIONS)
+        arguments = _parse_options(options, _WRITE_OPTIONS if is_write else _READ_OPTIONS)
         self._server = Server(
             **{name: arguments.pop(name) for name in _SERVER_OPTIONS if name in arguments}
         )
@@ -113,7 +113,7 @@ class SamyamaDataSource(datasource.DataSource):  # type: ignore[misc]
         return self._table
 
 
-def _parsed(options: Mapping[str, str], allowed: tuple[str, ...]) -> dict[str, Any]:
+def _parse_options(options: Mapping[str, str], allowed: tuple[str, ...]) -> dict[str, Any]:
     arguments: dict[str, Any] = dict(options)
     if unknown := arguments.keys() - {*_SERVER_OPTIONS, *allowed}:
         raise ValueError(

@@ -114,9 +114,9 @@ class TableWriter:
     def _put(self, connection: _Connection, position: str, rows: Any, rows_max: int) -> None:
         """Write a batch, or part of a split batch, whose capacity is ``rows_max``."""
         key = f"{self._job} {position}"
-        if len(rows) == rows_max and connection.offer(self._statement, key, rows=rows):
+        if len(rows) == rows_max and connection.run_with_key(self._statement, key, rows=rows):
             return
-        if not (halved := connection.offer(_NO_OP, key)):
+        if not (halved := connection.run_with_key(_NO_OP, key)):
             raise ValueError(
                 f"partition {position.split()[0]} differs from an earlier attempt, so it was written only in"
                 f" part. Sort each partition, or {_IDEMPOTENT_HINT}"
@@ -150,13 +150,15 @@ class _Connection(ExitStack):
     def run(self, text: str, key: str | None, **parameters: Any) -> list[Any]:
         """Return the rows of a statement."""
         query = Query(text, {IDEMPOTENCY_KEY: key} if key else None)
-        return self._retried(lambda session: session.run(query, parameters).values())
+        return self._with_retries(lambda session: session.run(query, parameters).values())
 
     def columns(self, text: str) -> list[str]:
         """Compile a statement, and return the names of its columns."""
-        return self._retried(lambda session: session.run(f"EXPLAIN {text}", rows=[]).keys())
+        return self._with_retries(lambda session: session.run(f"EXPLAIN {text}", rows=[]).keys())
 
-    def offer(self, text: str, key: str, **parameters: Any) -> Literal["new", "repeated"] | None:
+    def run_with_key(
+        self, text: str, key: str, **parameters: Any
+    ) -> Literal["new", "repeated"] | None:
         """Run a statement under a key. Return None if the key was used for a different request."""
 
         def attempt(session: Session) -> Literal["new", "repeated"] | None:
@@ -168,12 +170,12 @@ class _Connection(ExitStack):
                 raise
             return "repeated" if summary._outcome.get("_samyama_repeated") else "new"
 
-        return self._retried(attempt)
+        return self._with_retries(attempt)
 
     def members(self) -> tuple[str, ...]:
-        return self._retried(self._server._members)
+        return self._with_retries(self._server._members)
 
-    def _retried(self, work: Callable[[Session], T]) -> T:
+    def _with_retries(self, work: Callable[[Session], T]) -> T:
         with self._client.session(database=self._server.database) as session:
             # The sentinel detects evicted keys.
             return self._client._retry.call(lambda: work(session), idempotent_for_s=float("inf"))

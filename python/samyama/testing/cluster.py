@@ -494,7 +494,7 @@ class Cluster:
             running = [node for node in self.nodes if node.alive and not node.paused]
             if len(statuses) < len(running) or not _have_equal_databases(statuses):
                 return None
-            return {status.id: status.about(database) for status in statuses}
+            return {status.id: status.for_database(database) for status in statuses}
 
         return wait_until("all nodes to converge", converged, timeout_s)
 

@@ -22,7 +22,7 @@ __all__ = ["Node", "StartFailed", "Timeout", "wait_until"]
 
 T = TypeVar("T")
 
-#: The exit codes of a node that was stopped, refused to start, or lost its disk. Any other code means a crash.
+#: The exit codes of a node that was stopped, failed to start, or lost its disk. Any other code means a crash.
 _EXPECTED_EXIT_CODES = {Exit.OK, Exit.USAGE, Exit.REJECTED, Exit.DISK_FAILED} | {
     -number for number in (signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 }
@@ -114,7 +114,7 @@ class Node:
         self._process: subprocess.Popen[bytes] | None = None
         self._earlier_exit_codes: list[int] = []
         self.paused = False
-        #: Whether clients must use TLS. Their certificates are checked as the system does it.
+        #: Whether clients must use TLS. They verify certificates against the system's trust store.
         self.requires_tls = False
 
     def __repr__(self) -> str:
@@ -141,7 +141,7 @@ class Node:
 
     @property
     def bolt_uri(self) -> str:
-        """The address of this node alone. It forwards to the leader what only the leader can do."""
+        """This node's direct address. It forwards leader-only requests to the leader."""
         return f"bolt{'+s' * self.requires_tls}://{self.bolt}"
 
     @property
@@ -282,7 +282,7 @@ class Node:
         Raises:
             Unreachable: The node does not respond.
         """
-        return Admin(self.http_url).status().about(database)
+        return Admin(self.http_url).status().for_database(database)
 
     def try_status(self, database: str = DEFAULT_DATABASE) -> NodeStatus | None:
         """Return what :meth:`status` does, or None if the node does not respond.
@@ -293,7 +293,7 @@ class Node:
         if not self.alive or self.paused:
             return None
         try:
-            return Admin(self.http_url).status(1.0).about(database)
+            return Admin(self.http_url).status(1.0).for_database(database)
         except SamyamaError:
             return None
 

@@ -1,8 +1,8 @@
 """Classifies a failed write as definitely not applied, or of unknown outcome.
 
-Drivers retry only writes that definitely failed, and the history checkers rely on the same distinction. The rule is
-that of Bolt: after a ``TransientError`` or a ``ClientError`` nothing was committed. After any other failure of a
-commit, and after a connection was lost while a response was pending, the outcome is unknown.
+Drivers retry only writes that definitely failed, and the history checkers rely on the same distinction. It follows
+Bolt's rule: after a ``TransientError`` or a ``ClientError`` nothing was committed. After any other failure of a commit,
+and after a connection was lost while a response was pending, the outcome is unknown.
 """
 
 from __future__ import annotations

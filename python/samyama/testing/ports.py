@@ -1,4 +1,4 @@
-"""Reserves ports that stay free as long as a cluster lives, also while its nodes are stopped.
+"""Reserves ports that stay free for a cluster's lifetime, even while its nodes are stopped.
 
 A free port that the kernel chooses (bind to port 0) lies in the ephemeral range. If a node is killed and restarted,
 some client may have taken its port. So the ports here are below that range. They are reserved in blocks, and a file

@@ -29,7 +29,7 @@ from samyama._client.login import PASSWORD_VARIABLE, USER_VARIABLE
 from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer.backup.cluster import BackupDirectory, Restore, create_backup
 from samyama._transfer.backup.cluster.graphs import check_checksums
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -300,7 +300,7 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
     with Admin(host.http).open_replica("large", listed.group, 120) as copy:
         assert copy is not None
         administer(node, "REVOKE BACKUP ON DBMS FROM saver")
-        (tmp_path / "part").write_bytes(b"".join(copy.pieces))
+        (tmp_path / "part").write_bytes(b"".join(copy.chunks))
     with pytest.raises(OSError, match="snapshot"):
         check_checksums(tmp_path / "part")
     with pytest.raises((Rejected, samyama.SamyamaError)):
@@ -323,13 +323,13 @@ def test_each_missing_or_damaged_file_is_reported(
         name for name in ("films", "neo4j", "old.books", "system") if f"{name}.graph" in done.stderr
     ]
     assert (done.returncode, named) == (1, ["films", "neo4j", "old.books"])
-    with pytest.raises(BackupDamaged, match=r"neo4j\.graph does not match"):
+    with pytest.raises(CorruptBackup, match=r"neo4j\.graph does not match"):
         Restore(BackupDirectory(copy), samyama.connect(source.uri), print, 120).database(
             "neo4j", "other"
         )
     manifest = copy / "MANIFEST"
     manifest.write_text(manifest.read_text().replace('"nodes": 3', '"nodes": 4'))
-    with pytest.raises(BackupDamaged, match="checksum mismatch"):
+    with pytest.raises(CorruptBackup, match="checksum mismatch"):
         BackupDirectory(copy)
 
 

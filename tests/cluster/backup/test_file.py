@@ -15,7 +15,7 @@ from tests.support.transfer import write_backup
 
 from samyama._transfer.backup.logical import BackupSink, BackupSource, Header
 from samyama._transfer.backup.values import decode, encode
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 from samyama._transfer.pipeline import Counts
 
 RECORDS: list[dict[str, Any]] = [
@@ -83,7 +83,7 @@ def test_a_file_truncated_at_any_byte_is_rejected(written: Path) -> None:
     whole = written.read_bytes()
     for length in range(len(whole)):
         written.write_bytes(whole[:length])
-        with pytest.raises(BackupDamaged):
+        with pytest.raises(CorruptBackup):
             BackupSource(written)
 
 
@@ -94,7 +94,7 @@ def test_a_flipped_bit_anywhere_in_the_lines_is_rejected(written: Path) -> None:
         changed[offset] ^= 1
         # Recompress, so that gzip's CRC does not catch it first.
         written.write_bytes(gzip.compress(bytes(changed), 1))
-        with pytest.raises(BackupDamaged):
+        with pytest.raises(CorruptBackup):
             BackupSource(written)
 
 
@@ -106,7 +106,7 @@ def test_a_flipped_bit_of_the_compressed_file_is_rejected_or_harmless(written: P
         written.write_bytes(changed)
         try:
             BackupSource(written)
-        except BackupDamaged:
+        except CorruptBackup:
             continue
         assert gzip.decompress(changed) == gzip.decompress(whole), "gzip's header has unused bytes"
 
@@ -130,7 +130,7 @@ def test_a_flipped_bit_of_the_compressed_file_is_rejected_or_harmless(written: P
 def test_a_file_that_is_not_a_backup_is_reported(tmp_path: Path, text: bytes, output: str) -> None:
     file = tmp_path / "f"
     file.write_bytes(gzip.compress(text))
-    with pytest.raises(BackupDamaged) as caught:
+    with pytest.raises(CorruptBackup) as caught:
         BackupSource(file)
     assert output in str(caught.value)
     assert str(file) in str(caught.value)
@@ -153,13 +153,13 @@ def test_a_file_that_is_not_a_backup_is_reported(tmp_path: Path, text: bytes, ou
 )
 def test_a_file_with_anything_but_data_is_rejected(tmp_path: Path, record: dict[str, Any]) -> None:
     file = write_backup(tmp_path / "f", [*RECORDS[:3], record])
-    with pytest.raises(BackupDamaged, match="line 5: "):
+    with pytest.raises(CorruptBackup, match="line 5: "):
         BackupSource(file)
 
 
 def test_trailing_data_is_rejected(written: Path) -> None:
     written.write_bytes(gzip.compress(gzip.decompress(written.read_bytes()) + b"{}\n"))
-    with pytest.raises(BackupDamaged, match="data after the trailer"):
+    with pytest.raises(CorruptBackup, match="data after the trailer"):
         BackupSource(written)
 
 

@@ -173,7 +173,7 @@ def test_a_killed_node_restarts_with_its_databases_and_without_dropped_ones() ->
 
         status = cluster.wait_converged()[1]
         node.stop()
-        assert verify(data(node)).damages == []
+        assert verify(data(node)).corruptions == []
         for database in status.databases:
             group = group_of(data(node), database.name)
             assert group == database.group

@@ -91,7 +91,7 @@ def test_no_write_is_accepted_while_a_member_lacks_the_graph(
     three: Cluster, seed: EncodedSeed
 ) -> None:
     first = three.node(1)
-    id = Admin(first.http).send_seed(seed.pieces(), seed.size_bytes, 60)
+    id = Admin(first.http).send_seed(seed.chunks(), seed.size_bytes, 60)
     three.node(2).kill()
     run_query(first, "system", CREATE, name="late", id=id)
     assert run_query(first, "late", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
@@ -132,7 +132,7 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
 def test_damaged_seeds_and_other_uses_of_the_option_are_rejected(
     three: Cluster, seed: EncodedSeed
 ) -> None:
-    whole = b"".join(seed.pieces())
+    whole = b"".join(seed.chunks())
     for bad in (whole[:-1], whole[:-10] + b"\x7f" + whole[-9:], bytes(20 << 20)):
         with pytest.raises(Rejected, match="the seed was rejected"):
             Admin(three.node(1).http).send_seed([bad], len(bad), 60)
@@ -178,6 +178,6 @@ def test_an_imported_directory_grows_into_a_cluster(seed: EncodedSeed) -> None:
 def test_a_seed_never_replaces_a_database(seed: EncodedSeed, tmp_path: Path) -> None:
     with samyama.open(tmp_path / "db") as database:
         database.execute("CREATE ()")
-    (tmp_path / "db" / "SEED").write_bytes(b"".join(seed.pieces()))
+    (tmp_path / "db" / "SEED").write_bytes(b"".join(seed.chunks()))
     with pytest.raises(OSError, match="only a new standalone node"):
         samyama.open(tmp_path / "db")

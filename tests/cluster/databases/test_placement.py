@@ -4,16 +4,18 @@ from collections import Counter
 from dataclasses import replace
 from random import Random
 
-from samyama._engine.admin.placement import Demand, Placement, place
+from samyama._engine.admin.placement import Placement, PlacementRequest, place
 
 
 def replicas(placement: Placement) -> set[int]:
     return {*placement.primaries, *placement.secondaries}
 
 
-def rebalance(demands: list[Demand], members: dict[int, bool], new: set[int]) -> list[Demand]:
+def rebalance(
+    demands: list[PlacementRequest], members: dict[int, bool], new: set[int]
+) -> list[PlacementRequest]:
     return [
-        replace(demand, present=now)
+        replace(demand, current=now)
         for demand, now in zip(demands, place(demands, members, new), strict=True)
     ]
 
@@ -23,11 +25,11 @@ def test_only_the_replicas_of_a_leaving_member_move_and_only_a_new_member_gets_o
         random = Random(seed)
         members = dict.fromkeys(range(1, random.randint(6, 9)), True)
         requests = [
-            Demand(random.randint(1, 3), random.randint(0, 1), Placement())
+            PlacementRequest(random.randint(1, 3), random.randint(0, 1), Placement())
             for _ in range(random.randint(1, 20))
         ]
         first = rebalance(requests, members, set())
-        load = Counter(id for entry in first for id in replicas(entry.present))
+        load = Counter(id for entry in first for id in replicas(entry.current))
         assert max(load.values()) - min(load[id] for id in members) <= 1
         assert rebalance(first, members, set()) == first
 
@@ -35,11 +37,11 @@ def test_only_the_replicas_of_a_leaving_member_move_and_only_a_new_member_gets_o
         del members[leaving := random.choice(list(members))]
         shrunk = rebalance(first, members, set())
         for before, larger, smaller in zip(first, grown, shrunk, strict=True):
-            assert replicas(larger.present) - replicas(before.present) <= {99}
-            assert replicas(before.present) - replicas(smaller.present) == replicas(
-                before.present
+            assert replicas(larger.current) - replicas(before.current) <= {99}
+            assert replicas(before.current) - replicas(smaller.current) == replicas(
+                before.current
             ) & {leaving}
-            for now in (larger.present, smaller.present):
+            for now in (larger.current, smaller.current):
                 assert (len(now.primaries), len(replicas(now)) - len(now.primaries)) == (
                     before.primaries,
                     before.secondaries,
@@ -48,9 +50,13 @@ def test_only_the_replicas_of_a_leaving_member_move_and_only_a_new_member_gets_o
 
 
 def test_a_new_voter_gets_its_share_of_replicas_and_leaders() -> None:
-    first = rebalance([Demand(1, 0, Placement())] * 12, dict.fromkeys([1, 2, 3], True), set())
+    first = rebalance(
+        [PlacementRequest(1, 0, Placement())] * 12, dict.fromkeys([1, 2, 3], True), set()
+    )
     grown = place(first, dict.fromkeys([1, 2, 3, 4], True), {4})
     assert Counter(entry.primaries[0] for entry in grown) == dict.fromkeys([1, 2, 3, 4], 3)
-    everywhere = place([Demand(None, None, Placement())] * 7, {1: True, 2: True, 3: True, 4: False})
+    everywhere = place(
+        [PlacementRequest(None, None, Placement())] * 7, {1: True, 2: True, 3: True, 4: False}
+    )
     assert Counter(entry.leader for entry in everywhere) == {None: 1, 1: 2, 2: 2, 3: 2}
     assert all(entry.secondaries == [4] for entry in everywhere)

@@ -110,7 +110,7 @@ def test_databases_keep_their_data_when_they_shrink_grow_and_move_while_stopped(
     wait_healthy(cluster)
     assert cluster.panics() == []
     cluster.node(1).stop()
-    assert verify(cluster.node(1).directory / "data").damages == []
+    assert verify(cluster.node(1).directory / "data").corruptions == []
 
 
 def test_a_node_can_be_stopped_only_if_every_database_keeps_its_majority(cluster: Cluster) -> None:

@@ -20,12 +20,12 @@ from samyama._transfer.archive import Archive, Archiver, Policy, Until, follower
 from samyama._transfer.archive.layout import (
     Database,
     Progress,
+    format_time,
     list_timelines,
     read_status,
-    time_text,
     write_status,
 )
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltFailure
@@ -139,7 +139,7 @@ def test_every_transaction_can_be_restored_and_corruption_is_reported(source: So
                 else file.name
             )
             with pytest.raises(
-                BackupDamaged, match=f"(?s){named}.*recoverable point is transaction {reached} "
+                CorruptBackup, match=f"(?s){named}.*recoverable point is transaction {reached} "
             ):
                 source.fingerprint(Until())
             assert named in source.problems()
@@ -158,7 +158,7 @@ def test_a_gap_and_a_large_transaction_lead_to_a_new_snapshot(source: Source) ->
     source.archive()
     for number in (before, large, lost[-1]):
         assert source.fingerprint(Until(number + 1)) == source.fingerprints[number]
-    with pytest.raises(BackupDamaged, match=f"recoverable point is transaction {large} "):
+    with pytest.raises(CorruptBackup, match=f"recoverable point is transaction {large} "):
         source.fingerprint(Until(lost[1]))
     assert f"has no run with the transactions {large + 1} to {lost[-1]}" in source.problems()
 
@@ -229,7 +229,7 @@ def test_a_run_without_keep_has_the_retention_of_the_archive(source: Source) -> 
     source.archive(keep_s=30 * 86_400)
     assert running.run(threading.Event(), 60)
     source.store.delete("RETENTION")
-    with pytest.raises(BackupDamaged, match=r"RETENTION is missing.*--keep"):
+    with pytest.raises(CorruptBackup, match=r"RETENTION is missing.*--keep"):
         source.archive()
     assert "RETENTION is missing" in source.problems()
     assert oldest.exists()
@@ -312,7 +312,7 @@ def test_a_dropped_database_is_restored_with_its_earlier_and_later_denials(
     source.archive()
     administer(source.node, "DENY READ {early} ON GRAPH films NODES * TO reader")
     number = source.write()
-    until = time_text(time.time_ns() // 1_000) if by_time else number + 1
+    until = format_time(time.time_ns() // 1_000) if by_time else number + 1
     source.write()
     administer(
         source.node,

@@ -173,7 +173,7 @@ def _names(snapshots: Path) -> set[str]:
 def _interrupted_work(node: Node) -> tuple[str, int]:
     """Infer the interrupted work from a dead node's directory. Raises: AssertionError: it is corrupt."""
     verdict = verify(node.directory / "data")
-    assert not verdict.damages, f"a kill left damage: {verdict.damages}"
+    assert not verdict.corruptions, f"a kill left damage: {verdict.corruptions}"
     log = verdict.log
     assert log is not None, "there is a log"
     torn_bytes = log.tear.bytes if log.tear is not None else 0

@@ -12,7 +12,7 @@ from tests.cluster.security.peer_client import PeerClient, Target
 
 import samyama
 from samyama._base.exit_codes import Exit
-from samyama._ops.inspect import Damage, read_identity, verify
+from samyama._ops.inspect import Corruption, read_identity, verify
 from samyama._ops.salvage import salvage
 from samyama.testing import Cluster, Node, StartFailed, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -244,7 +244,7 @@ def test_a_partially_missing_directory(tmp_path: Path, missing: str) -> None:
         output = startup_error(node)
         assert str(there) in output
         # The rejected start has made an empty directory for the log.
-        assert there in [damage.file for damage in verify(there.parent).damages]
+        assert there in [damage.file for damage in verify(there.parent).corruptions]
         assert {"IDENTITY": "partially copied or removed", "log": "has lost its vote"}[
             missing
         ] in output
@@ -285,6 +285,6 @@ def test_a_directory_of_an_earlier_format_is_rejected_untouched(tmp_path: Path) 
         assert re.search(remedy, startup_error(node))
         with pytest.raises(OSError, match=remedy):
             samyama.open(data)
-        with pytest.raises(Damage, match=remedy):
+        with pytest.raises(Corruption, match=remedy):
             salvage(data, tmp_path / "salvaged")
         assert content() == before

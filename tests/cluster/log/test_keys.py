@@ -6,7 +6,7 @@ import struct
 
 import pytest
 
-from samyama._ops.inspect import Damage, ForwardKey, Keyed, KeyTable
+from samyama._ops.inspect import Corruption, ForwardKey, Keyed, KeyTable
 from samyama._ops.inspect import keys as bounds
 from samyama._ops.inspect.cursor import Cursor
 from samyama._ops.inspect.keys import read_keyed
@@ -45,7 +45,7 @@ def test_keys_resolved_by_the_forwarding_node_are_evicted() -> None:
     table.record(keyed(forward(0, incarnation=2)), 9, 9)
     assert list(table.forwarding[2].entries) == [0], "another process of that node"
     table.record(keyed(forward(8)), 10, 10)
-    assert table.forward_keys == 1, "the old process is gone"
+    assert table.forwarding_keys == 1, "the old process is gone"
 
 
 def test_the_first_transaction_with_a_key_wins() -> None:
@@ -99,5 +99,5 @@ def test_truncated_or_oversized_keys_are_corruption() -> None:
         b"\x04" + raw[1:],
         bytes(15),
     ):
-        with pytest.raises(Damage):
+        with pytest.raises(Corruption):
             read_keyed(Cursor(wrong, "here"))

@@ -61,7 +61,7 @@ def test_retained_keys_match_a_log_replay() -> None:
         for node in cluster:
             node.stop()
         for node in cluster:
-            assert not verify(data(node)).damages
+            assert not verify(data(node)).corruptions
             status, found = statuses[node.id], replay(data(node))
             assert f"{found.graph.fingerprint:032x}" == status.fingerprint
             assert "a large one" in found.keys.clients
@@ -69,8 +69,8 @@ def test_retained_keys_match_a_log_replay() -> None:
             lines = list(log_lines(log, Selection(), effects=False))
             assert any("part 2 of 4 of transaction" in line for line in lines)
             with open_snapshot(snapshot_files(data(node) / "groups/1/snapshots")[0]) as snapshot:
-                assert snapshot.head.last is not None
-                alone = replay_log(log, snapshot.head.last.index)
+                assert snapshot.file_header.last is not None
+                alone = replay_log(log, snapshot.file_header.last.index)
                 assert snapshot.state.keys == alone.keys, "the engine retains different keys"
                 assert alone.keys.clients, "keys of clients"
                 assert alone.keys.forwarding, "keys of forwarded writes"
@@ -123,7 +123,7 @@ def test_a_snapshot_in_the_middle_of_a_large_transaction() -> None:
             )
             node.kill()
             writer.join()
-            assert not verify(data(node)).damages
+            assert not verify(data(node)).corruptions
             seen = newest_parts(node)
             node.start()
             node.wait_ready()

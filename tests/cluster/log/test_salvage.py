@@ -110,11 +110,11 @@ def salvaged(source: Path, *options: str) -> tuple[dict[str, Any], dict[str, int
     """Return the report about each database, and how many of its writes a node finds in the new directory."""
     result, target = run(source, "--json", *options), source.with_name("salvaged")
     assert result.exit_code == 0, result.output
-    assert not verify(target).damages
+    assert not verify(target).corruptions
     report, found = {entry["name"]: entry for entry in json.loads(result.stdout)["databases"]}, {}
     with samyama.open(target) as database:
         for name in sorted(report.keys() - {"system"}):
-            if report[name]["kept_index"] is None:
+            if report[name]["recovered_index"] is None:
                 database.execute_query(f"DROP DATABASE {name}", database_="system")
                 continue
             if report[name]["is_stopped"]:
@@ -174,7 +174,7 @@ def test_a_damaged_snapshot_is_replaced_by_the_previous_one_and_the_log(source: 
     flip(newest, 2_000)
     report, found = salvaged(source)
     # The log may have been purged beyond the older snapshot.
-    assert report["busy"]["kept_index"] >= int(older.name.split("-")[1], 16)
+    assert report["busy"]["recovered_index"] >= int(older.name.split("-")[1], 16)
     assert found == {name: count - report[name]["lost_entries"] for name, count in WRITES.items()}
     assert found | {"busy": WRITES["busy"]} == WRITES
 
@@ -235,7 +235,7 @@ def test_trailing_bytes_are_damage_for_the_node_and_for_verify(source: Path, nam
     (source / name).write_bytes(content + crc32c(content).to_bytes(4, "little"))
     with pytest.raises(OSError, match=name):
         samyama.open(source)
-    (damage,) = verify(source).damages
+    (damage,) = verify(source).corruptions
     assert name in str(damage)
     assert "1 bytes are left" in str(damage)
 
@@ -248,7 +248,7 @@ def test_a_lost_list_of_replicas_is_rejected_and_can_be_salvaged(source: Path) -
 
 
 def test_a_directory_that_is_intact_or_in_use_is_rejected(source: Path) -> None:
-    assert "no required file is damaged" in run(source).output
+    assert "no required file is corrupt" in run(source).output
     with samyama.open(source):
         result = CliRunner().invoke(main, ["log", "salvage", str(source), "--to", f"{source}-new"])
     assert (result.exit_code, "in use by another process" in result.output) == (Exit.REJECTED, True)
@@ -303,7 +303,7 @@ def test_a_node_without_peers_and_snapshots_notices_that_its_log_is_gone(
         database.execute_query("CREATE ()")
     (segment,) = data.glob("log/*.wal")
     segment.rename(segment.with_suffix(".other"))
-    assert "had a log" in str(verify(data).damages[0])
+    assert "had a log" in str(verify(data).corruptions[0])
     (data / also_lost).rename(tmp_path / also_lost)
     with pytest.raises(OSError, match="no longer contains a log"):
         samyama.open(data).close()

@@ -41,7 +41,7 @@ def test_a_stopped_database_does_not_keep_the_log_from_being_reclaimed() -> None
         wait_until("the log to be reclaimed", lambda: len(list(log.glob("*.wal"))) < 24, 20)
         assert SEGMENT_BYTES < node.metrics()["samyama_log_disk_bytes"] < 26 * SEGMENT_BYTES
         node.kill()
-        assert not verify(log.parent).damages
+        assert not verify(log.parent).corruptions
         cluster.start()
         with BoltConnection(node.bolt, timeout_s=60) as connection:
             connection.run("START DATABASE archive WAIT")

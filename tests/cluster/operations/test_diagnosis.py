@@ -214,10 +214,10 @@ def test_graphs_are_compared_at_the_newest_common_entry(
 
 def test_equal_means_all_were_compared() -> None:
     same = {1: "x", 2: "x"}
-    assert Verdict(index=5, fingerprints=same, silent={}).equal
-    assert not Verdict(index=5, fingerprints=same, silent={"h3": "refused"}).equal
-    assert not Verdict(index=5, fingerprints={1: "x", 2: "y"}, silent={}).equal
-    assert not Verdict(index=None, fingerprints={}, silent={}).equal
+    assert Verdict(index=5, fingerprints=same, unreachable={}).equal
+    assert not Verdict(index=5, fingerprints=same, unreachable={"h3": "refused"}).equal
+    assert not Verdict(index=5, fingerprints={1: "x", 2: "y"}, unreachable={}).equal
+    assert not Verdict(index=None, fingerprints={}, unreachable={}).equal
 
 
 def test_the_first_responses_of_a_process_are_decoded_by_many_threads_concurrently() -> None:

@@ -22,7 +22,7 @@ from tests.cluster.security.tenants import PASSWORD, basic_auth, connect, secure
 from tests.support.paths import ROOT
 
 from samyama._cypher.privileges import COMMANDS
-from samyama._cypher.procedures.shown import SHOWN
+from samyama._cypher.procedures.show import SHOW_COMMANDS
 from samyama._engine.procedures import built_in
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -226,7 +226,7 @@ def test_every_command_procedure_and_route_has_a_row() -> None:
         procedure.privileges for procedure in built_in().all() if procedure.name.startswith("gds.")
     )
     procedures = (name for name in built_in().names() if not name.startswith("gds."))
-    assert {*COMMANDS, *SHOWN, *procedures} - {row.name for row in ROWS} == set()
+    assert {*COMMANDS, *SHOW_COMMANDS, *procedures} - {row.name for row in ROWS} == set()
 
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row.name)

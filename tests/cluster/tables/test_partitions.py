@@ -94,7 +94,7 @@ def test_a_non_repeatable_read_is_rejected(server: Server) -> None:
     batches = reader.batches(Partition(0, [selection.IdRange(1, 2)]))
     with pytest.raises(ValueError, match="expected string, got int64"):
         next(batches)
-    with pytest.raises(ValueError, match="the reader has failed"):
+    with pytest.raises(ValueError, match="the reader failed"):
         next(batches)
 
 

@@ -151,12 +151,12 @@ def _in_upper_case(function: Function, call: Form) -> Form:
 
 def _sample_values(argument: Argument, count: int) -> tuple[str, ...]:
     """All values of the accepted types and one of every other type; fewer if there are many arguments."""
-    if argument.wanted == ANY or count == 1:
+    if argument.expected_type == ANY or count == 1:
         return VALUES
     fitting = [
         value
         for name, values in BY_TYPE.items()
-        if name in argument.wanted.names
+        if name in argument.expected_type.names
         for value in (values if count == 2 else values[:6])
     ]
     others = REPRESENTATIVES if count == 2 else ("null", "'a'", "1.5", "2")

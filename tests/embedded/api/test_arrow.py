@@ -108,7 +108,7 @@ def test_a_stream_is_computed_as_it_is_read_and_never_ends_early(db: samyama.Dat
         reader = transaction.run(f"UNWIND range(1, {MANY}) AS i RETURN i, i AS j").to_arrow_reader()
     with pytest.raises(ResultError, match="transaction has ended"):
         reader.read_all()
-    with pytest.raises(ResultError, match="the reader has failed"):
+    with pytest.raises(ResultError, match="the reader failed"):
         reader.read_all()
     session = db.session()
     reader = session.run(f"UNWIND range(1, {MANY}) AS i RETURN i").to_arrow_reader()

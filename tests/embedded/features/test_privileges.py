@@ -11,7 +11,7 @@ import pytest
 import samyama
 from samyama._cypher.compile import compile_plan
 from samyama._cypher.privileges import COMMANDS, PRIVILEGES, Privilege
-from samyama._cypher.procedures import shown
+from samyama._cypher.procedures import show
 from samyama._engine.procedures import built_in
 
 #: The qualifiers that follow each kind of privilege. Some names need backticks.
@@ -33,12 +33,14 @@ SCOPES = {
 
 def grants(privilege: Privilege) -> list[str]:
     """The commands that grant a privilege in each scope, with and without element names."""
-    qualifier = "".join(text for kind, text in QUALIFIERS.items() if kind in privilege.takes)
+    qualifier = "".join(
+        text for kind, text in QUALIFIERS.items() if kind in privilege.argument_kinds
+    )
     elements = ["", "NODES Person, `Old Person`", "ELEMENTS *"]
     return [
         f"GRANT {privilege.words} {qualifier} ON {place} {element} TO tested"
         for place in SCOPES[privilege.on]
-        for element in (elements if "entities" in privilege.takes else [""])
+        for element in (elements if "entities" in privilege.argument_kinds else [""])
     ]
 
 
@@ -73,7 +75,7 @@ def test_every_privilege_is_shown_as_the_command_that_grants_it() -> None:
 def test_requirements_refer_to_existing_names() -> None:
     """Each action can be granted, and each command and procedure of the tables exists."""
     granted = {privilege.action for privilege in PRIVILEGES}
-    of_show = {target: entry.requires for target, entry in shown.SHOWN.items()}
+    of_show = {target: entry.requires for target, entry in show.SHOW_COMMANDS.items()}
     for table in (
         COMMANDS,
         {procedure.name: procedure.privileges for procedure in built_in().all()},

@@ -8,7 +8,7 @@ from tests.embedded.features.scripts import SETTINGS
 
 import samyama
 from samyama import _core
-from samyama._cypher.semantic.signatures import BY_NAME, Varies
+from samyama._cypher.semantic.signatures import BY_NAME, Volatility
 from samyama._engine.config.schema import Procedures, Settings
 from samyama._engine.procedures import built_in
 from samyama.errors import QueryError
@@ -175,7 +175,11 @@ def test_a_function_sees_what_all_rows_have_written() -> None:
         db.execute("CREATE (:A {x: 0, y: 0})")
         write = "UNWIND [1, 2] AS i MATCH (a:A) SET a.x = i, a.y = i, a:$('L' + i) CREATE (a)-[:R]->() WITH a"
         for function in BY_NAME.values():
-            if function.is_aggregating or not function.arguments or function.varies is Varies.ROW:
+            if (
+                function.is_aggregating
+                or not function.arguments
+                or function.volatility is Volatility.ROW
+            ):
                 continue
             others = [
                 NEEDED.get(argument.name, "'x'")

@@ -37,7 +37,7 @@ def test_the_shell_prints_again_after_ctrl_c_in_the_middle_of_a_message() -> Non
     with samyama.open() as connection:
         shell = Shell(connection, out, out, format="table")
         call = 0
-        while is_interrupted(lambda: shell.say("1 row"), call):
+        while is_interrupted(lambda: shell.print_message("1 row"), call):
             shell.warn(f"cancelled at {call}")
             assert out.getvalue().endswith(f"cancelled at {call}\n")
             call += 1

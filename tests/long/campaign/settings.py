@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 from msgspec import inspect
 
-from samyama._engine.config.contradictions import NUMBER_MAX, contradictions
 from samyama._engine.config.schema import Settings, choices
+from samyama._engine.config.validation import NUMBER_MAX, find_violations
 
 __all__ = ["RANDOMIZED", "FILES", "REJECTIONS", "by_section", "draw_settings", "schema"]
 
@@ -113,7 +113,7 @@ def draw_settings(random: Random) -> dict[str, Any]:
     while True:
         names = [name for name in RANDOMIZED if random.random() < SHARE]
         drawn = {name: _draw(random, RANDOMIZED[name], *types[name]) for name in names}
-        if not any(contradictions(msgspec.convert(by_section(files | drawn), Settings))):
+        if not any(find_violations(msgspec.convert(by_section(files | drawn), Settings))):
             return drawn
 
 

@@ -64,7 +64,7 @@ def test_environment_variables_are_parsed_by_setting_type() -> None:
         ),
         (
             "[listen]\npeer = '10.0.0.1:1'\n[cluster]\nsecret_file = 's'\nallow_unauthenticated_peers = true",
-            "lets everyone in who can reach this address",
+            "admits anyone who can reach this address",
         ),
         ("[log]\nlevel = 'loud'", "log.level: "),
         ("[raft]\nelection_timeout_ms_min = 300", "must be below raft.election_timeout_ms_max"),

@@ -11,7 +11,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
-{{/* The name of all objects: that of the release, with "samyama" in it. */}}
+{{/* The name of all objects: the release name, with "samyama" added if missing. */}}
 {{- define "samyama.name" -}}
 {{- if contains "samyama" .Release.Name -}}
 {{ .Release.Name | trunc 45 | trimSuffix "-" }}

@@ -1,8 +1,8 @@
 {{- if not (has (int .Values.initialMembers) (list 1 3 5 7)) }}
-{{- fail "initialMembers has to be 1, 3, 5 or 7, so that a majority is clear" }}
+{{- fail "initialMembers must be 1, 3, 5 or 7" }}
 {{- end }}
 {{- if lt (int .Values.replicas) (int .Values.initialMembers) }}
-{{- fail "replicas is below initialMembers: the cluster would lack members from its first start on" }}
+{{- fail "replicas is below initialMembers: the cluster would start with missing members" }}
 {{- end }}
 {{- if and (ne .Values.tlsPeers "off") (not .Values.tlsSecret) }}
 {{- fail "tlsPeers needs a certificate: set tlsSecret" }}

@@ -54,7 +54,7 @@ spec:
                 labelSelector:
                   matchLabels: {{- include "samyama.selector" . | nindent 20 }}
           {{- else }}
-          {{- fail "antiAffinity has to be required or preferred" }}
+          {{- fail "antiAffinity must be required or preferred" }}
           {{- end }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
@@ -139,7 +139,7 @@ spec:
           emptyDir: {}
         - name: secret
           secret:
-            secretName: {{ required "secret has to name a Secret with the keys password and secret" .Values.secret }}
+            secretName: {{ required "secret must name a Secret with the keys password and secret" .Values.secret }}
             defaultMode: 0440
         {{- with .Values.tlsSecret }}
         - name: tls

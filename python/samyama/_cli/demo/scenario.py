@@ -37,7 +37,7 @@ def check(condition: bool, what: str) -> None:
 
 
 class Demo:
-    """What the steps share: the cluster, a routed driver, the console, and the facts for the final summary."""
+    """State shared by the steps: the cluster, a routing driver, the console, and the summary rows."""
 
     def __init__(self, cluster: Cluster, driver: neo4j.Driver, console: Console) -> None:
         self.cluster, self.driver, self.console = cluster, driver, console
@@ -48,7 +48,7 @@ class Demo:
         self.console.print()
         self.console.rule(f"[bold]{title}", align="left")
 
-    def say(self, text: str) -> None:
+    def print_message(self, text: str) -> None:
         self.console.print(text, highlight=False)
 
     def run(self, query: str, **parameters: Any) -> list[neo4j.Record]:
@@ -85,10 +85,17 @@ def run_demo(console: Console, size: int = 3) -> None:
                 f"{time.monotonic() - began:.1f} s to the first leader",
             )
         )
-        for step in (members, one_write, families, killed_leader, restart_killed_node, partition):
+        for step in (
+            members,
+            show_write,
+            query_families,
+            kill_leader,
+            restart_killed_node,
+            partition,
+        ):
             step(demo)
         final_checks(demo)
-    summary = Table("Shown", "Seen", title="Summary", title_justify="left")
+    summary = Table("Claim", "Observed", title="Summary", title_justify="left")
     for fact in demo.facts:
         summary.add_row(*fact)
     console.print()
@@ -110,11 +117,11 @@ def members(demo: Demo) -> None:
     demo.console.print(table)
 
 
-def one_write(demo: Demo) -> None:
+def show_write(demo: Demo) -> None:
     """Show when a single write reaches each disk, is committed, and is applied."""
     demo.step("The path of a write")
     query = 'CREATE (p:Person {name: "Alice"}) RETURN elementId(p) AS id'
-    demo.say(f"[cyan]{query}[/cyan]   (official neo4j Python driver)")
+    demo.print_message(f"[cyan]{query}[/cyan]   (official neo4j Python driver)")
     wait_until("a write without an election", lambda: _trace_write(demo, query))
 
 
@@ -158,7 +165,9 @@ def _trace_write(demo: Demo, query: str) -> bool:
     for us, stage in sorted(stages, key=lambda pair: pair[0]):
         table.add_row(f"{us:>7,}", stage)
     demo.console.print(table)
-    demo.say(f"New node: {record['id']}. The driver had its response after {took_ms:.1f} ms.")
+    demo.print_message(
+        f"New node: {record['id']}. The driver received the response after {took_ms:.1f} ms."
+    )
     majority = sorted([trace["flushed_us"], *trace["followers_us"].values()])[
         len(demo.cluster.nodes) // 2
     ]
@@ -169,7 +178,7 @@ def _trace_write(demo: Demo, query: str) -> bool:
     return True
 
 
-def families(demo: Demo) -> None:
+def query_families(demo: Demo) -> None:
     """Load a small graph and query it."""
     demo.step("A small real graph: marriages in Florence, about 1430 (Padgett and Ansell 1993)")
     demo.run("CREATE CONSTRAINT family_name IF NOT EXISTS FOR (f:Family) REQUIRE f.name IS UNIQUE")
@@ -199,7 +208,7 @@ def families(demo: Demo) -> None:
     )
 
 
-def killed_leader(demo: Demo) -> None:
+def kill_leader(demo: Demo) -> None:
     """Kill the leader with kill -9 while clients write, and check that no acknowledged write is lost."""
     cluster = demo.cluster
     demo.step("kill -9 of the leader, under load")
@@ -209,22 +218,26 @@ def killed_leader(demo: Demo) -> None:
         pid = old.pid
         started = time.monotonic()
         old.kill()
-        demo.say(f"[red]kill -9 {pid}[/red]: node {old.id}, the leader, while 4 clients write")
+        demo.print_message(
+            f"[red]kill -9 {pid}[/red]: node {old.id}, the leader, while 4 clients write"
+        )
         new = cluster.wait_for_leader(other_than=old.id)
         elected_ms = 1000 * (time.monotonic() - started)
         writers.wait_for(TICKS_AFTER)
     gap_ms = writers.gap_ms(started)
     demo.acknowledged = set(writers.acknowledged)
     check(not writers.failed, f"clients saw failures: {writers.failed[:3]}")
-    demo.say(f"Node {new.id} leads in term {new.status().term}, seen after {elected_ms:.0f} ms.")
-    demo.say(
+    demo.print_message(
+        f"Node {new.id} leads in term {new.status().term}, seen after {elected_ms:.0f} ms."
+    )
+    demo.print_message(
         f"[bold]{gap_ms:.0f} ms[/bold] between the last acknowledgement before and the first after."
     )
     missing, duplicated = compare(demo)
-    demo.say(
+    demo.print_message(
         f"Commits with an unknown outcome, retried with their idempotency key: {writers.unknown}."
     )
-    demo.say(
+    demo.print_message(
         f"{len(demo.acknowledged)} writes were acknowledged; missing now: {missing}, duplicated: {duplicated}."
     )
     demo.facts.append(
@@ -251,38 +264,40 @@ def restart_killed_node(demo: Demo) -> None:
     statuses = demo.cluster.wait_converged()
     took_ms = 1000 * (time.monotonic() - began)
     status = statuses[dead.id]
-    demo.say(f"Node {dead.id} replayed its log, caught up, and is at index {status.applied_index}.")
-    demo.say(f"All three graphs have the fingerprint {status.fingerprint}.")
+    demo.print_message(
+        f"Node {dead.id} replayed its log, caught up, and is at index {status.applied_index}."
+    )
+    demo.print_message(f"All three graphs have the fingerprint {status.fingerprint}.")
     demo.facts.append(
         ("The killed node catches up", f"{took_ms:.0f} ms from start to equal graphs")
     )
 
 
 def partition(demo: Demo) -> None:
-    """Cut off the leader, check that only the majority serves, and reconnect it."""
+    """Isolate the leader, check that only the majority serves, and reconnect it."""
     cluster = demo.cluster
     demo.step("A network partition isolates the leader")
     old = cluster.leader()
     cut = time.monotonic()
     cluster.isolate(old.id)
-    demo.say(
+    demo.print_message(
         f"Node {old.id}, the leader, is isolated. Each request to it may take {ISOLATED_TIMEOUT_S} s."
     )
     new = cluster.wait_for_leader(other_than=old.id)
     with cluster.driver(new) as majority:
         majority.execute_query("CREATE (:Note {text: 'written by the majority'})")
     serving_ms = 1000 * (time.monotonic() - cut)
-    demo.say(
+    demo.print_message(
         f"[green]The majority[/green] has node {new.id} as leader and wrote after {serving_ms:.0f} ms."
     )
     write_outcome = query_node(demo, old, "CREATE (:Note {text: 'written by the minority'})")
-    demo.say(f"[yellow]The minority[/yellow], asked to write: {write_outcome}")
+    demo.print_message(f"[yellow]The minority[/yellow], asked to write: {write_outcome}")
     read_outcome = query_node(demo, old, "MATCH (n:Note) RETURN count(n) AS notes")
-    demo.say(f"[yellow]The minority[/yellow], asked to read: {read_outcome}")
+    demo.print_message(f"[yellow]The minority[/yellow], asked to read: {read_outcome}")
     stale = query_node(
         demo, old, "MATCH (n:Note) RETURN count(n) AS notes", {"samyama.read": "stale"}
     )
-    demo.say(
+    demo.print_message(
         f"[yellow]The minority[/yellow], asked for a stale read (samyama.read = stale): {stale} notes"
     )
     check(stale == 0, "a stale read of the minority saw the majority's write")
@@ -292,7 +307,7 @@ def partition(demo: Demo) -> None:
     cluster.wait_converged()
     texts = [record["text"] for record in demo.run("MATCH (n:Note) RETURN n.text AS text")]
     check(texts == ["written by the majority"], f"after healing there are {texts}")
-    demo.say("Healed: all three are equal again, and only the majority's note is there.")
+    demo.print_message("Healed: all three are equal again, and only the majority's note is there.")
     demo.facts.append(
         ("A partition", f"majority writes after {serving_ms:.0f} ms, minority rejects requests")
     )

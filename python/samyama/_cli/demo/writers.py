@@ -1,4 +1,4 @@
-"""Clients that write without pause and record which writes were acknowledged, and when."""
+"""Clients that write continuously and record which writes were acknowledged, and when."""
 
 from __future__ import annotations
 

@@ -102,7 +102,9 @@ def command(
             for parameter in parameters:
                 shell.run_text(f":param {parameter}", "--param")
             if is_interactive:
-                shell.say(f"Connected to {shell.location()}. :help lists commands, :exit quits.")
+                shell.print_message(
+                    f"Connected to {shell.location()}. :help lists commands, :exit quits."
+                )
                 run_terminal(shell)
                 return
             for text in commands:
@@ -123,7 +125,7 @@ def command(
 def _open(uri: str | None, path: str | None) -> BaseDatabase:
     if path is not None:
         check_local()
-        return Database(None if path == "MEMORY" else _checked(path))
+        return Database(None if path == "MEMORY" else _check_path(path))
     try:
         return connect(uri)
     except Unreachable as error:
@@ -131,7 +133,7 @@ def _open(uri: str | None, path: str | None) -> BaseDatabase:
         raise
 
 
-def _checked(path: str) -> str:
+def _check_path(path: str) -> str:
     """Return the path, with a notice if a database will be created. Raises: OSError: it has unrelated files."""
     names = {entry.name for entry in Path(path).expanduser().glob("*")} - {"lost+found"}
     if not names:

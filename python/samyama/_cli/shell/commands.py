@@ -77,7 +77,7 @@ def _help(shell: Shell, _: str) -> None:
     for name, command in COMMANDS.items():
         table.add_row(f"{name} {command.usage}".rstrip(), command.help)
     shell.console.print(table)
-    shell.say(
+    shell.print_message(
         "Statements end with ; and may span lines. Ctrl-C cancels a statement, and Ctrl-D exits."
         " help, exit and quit need no colon."
     )
@@ -102,14 +102,14 @@ def _begin(shell: Shell, _: str) -> None:
 def _commit(shell: Shell, _: str) -> None:
     if shell.transaction is None:
         raise CommandError("no transaction is open; :begin opens one")
-    shell.say(f"Committed: {shell.commit()}")
+    shell.print_message(f"Committed: {shell.commit()}")
 
 
 def _rollback(shell: Shell, _: str) -> None:
     if shell.transaction is None:
         raise CommandError("no transaction is open; :begin opens one")
     shell.rollback()
-    shell.say("Rolled back.")
+    shell.print_message("Rolled back.")
 
 
 def _isolation(shell: Shell, text: str) -> None:
@@ -164,7 +164,9 @@ def _at(shell: Shell, text: str) -> None:
         )
     shell.set_as_of(None if text == "now" else text)
     if shell.as_of is not None:
-        shell.say(f"Statements read the graph as of {text}, and cannot write. :at now returns.")
+        shell.print_message(
+            f"Statements read the graph as of {text}, and cannot write. Use :at now to return to the current state."
+        )
 
 
 def _changes(shell: Shell, text: str) -> None:

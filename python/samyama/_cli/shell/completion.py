@@ -43,14 +43,14 @@ class Names:
     functions: list[str] = field(default_factory=list)
 
     @classmethod
-    def fetch(cls, ask: Callable[[str], list[str]]) -> Names:
-        """Read the names from the database. ``ask`` runs a statement and returns its first column."""
+    def fetch(cls, run_query: Callable[[str], list[str]]) -> Names:
+        """Read the names from the database. ``run_query`` runs a statement and returns its first column."""
         return cls(
-            labels=ask("CALL db.labels() YIELD label RETURN label"),
-            types=ask("CALL db.relationshipTypes() YIELD relationshipType AS t RETURN t"),
-            keys=ask("CALL db.propertyKeys() YIELD propertyKey AS k RETURN k"),
-            procedures=ask("SHOW PROCEDURES YIELD name RETURN name"),
-            functions=ask("SHOW FUNCTIONS YIELD name RETURN DISTINCT name"),
+            labels=run_query("CALL db.labels() YIELD label RETURN label"),
+            types=run_query("CALL db.relationshipTypes() YIELD relationshipType AS t RETURN t"),
+            keys=run_query("CALL db.propertyKeys() YIELD propertyKey AS k RETURN k"),
+            procedures=run_query("SHOW PROCEDURES YIELD name RETURN name"),
+            functions=run_query("SHOW FUNCTIONS YIELD name RETURN DISTINCT name"),
         )
 
 

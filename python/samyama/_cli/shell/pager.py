@@ -12,8 +12,7 @@ from typing import IO
 
 __all__ = ["PagerClosed", "Screen"]
 
-#: The options of ``less``, unless the user has set some: keep colours, do not wrap lines, leave the
-#: text on the screen.
+#: Default ``less`` options: keep colours, do not wrap lines, and leave the text on the screen.
 LESS = "RSX"
 
 
@@ -32,7 +31,7 @@ class Screen(io.TextIOBase):
     def __init__(self, out: IO[str], height: int) -> None:
         self._out = out
         self._lines_left = height
-        self._held: list[str] = []
+        self._buffer: list[str] = []
         self._command = _command()
         self._pager: subprocess.Popen[str] | None = None
 
@@ -43,7 +42,7 @@ class Screen(io.TextIOBase):
     def write(self, text: str) -> int:
         """Write text. Raises: PagerClosed: the user has closed the pager."""
         if self._pager is None:
-            self._held.append(text)
+            self._buffer.append(text)
             self._lines_left -= text.count("\n")
             if self._lines_left <= 0 and self._command:
                 self._begin_paging(self._command)
@@ -54,7 +53,7 @@ class Screen(io.TextIOBase):
     def finish(self) -> None:
         """Flush the buffer, and wait until the user closes the pager."""
         if self._pager is None:
-            self._out.write("".join(self._held))
+            self._out.write("".join(self._buffer))
             self._out.flush()
             return
         assert self._pager.stdin is not None, "it was opened with a pipe"
@@ -70,7 +69,7 @@ class Screen(io.TextIOBase):
         self._pager = subprocess.Popen(
             command, stdin=subprocess.PIPE, text=True, encoding="utf-8", env=environment
         )
-        self._send("".join(self._held))
+        self._send("".join(self._buffer))
 
     def _send(self, text: str) -> None:
         assert self._pager is not None, "there is a pager to send it to"

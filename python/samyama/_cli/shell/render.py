@@ -66,7 +66,7 @@ def _csv(console: Console, result: Result) -> int:
     def row(values: Iterable[Any]) -> str:
         out = io.StringIO()
         csv.writer(out, lineterminator="").writerow(values)
-        # CSV has no escapes, so a program that reads it gets the characters themselves.
+        # CSV has no escapes, so control characters are preserved for the consuming program.
         return printable(out.getvalue()) if is_shown else out.getvalue()
 
     return _lines(console, result, lambda record: row(map(_csv_value, record)), row)
@@ -135,9 +135,9 @@ def _changes(counters: Counters) -> Iterator[str]:
 
 
 def describe(summary: Summary, rows: int | None, elapsed_ms: float) -> str:
-    """Return in one line what a statement did: changes, rows, time, and the log index that it read or wrote.
+    """Return a one-line summary: changes, rows, time, and the log index that it read or wrote.
 
-    ``rows`` is None if the user did not look at all rows.
+    ``rows`` is None if the user skipped some rows.
     """
     parts = list(_changes(summary.counters))
     if rows is None:

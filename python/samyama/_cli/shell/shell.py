@@ -45,7 +45,7 @@ class StatementFailed(Exception):
 
 
 class History(Protocol):
-    """The statements that the user typed, the oldest first."""
+    """The statements that the user typed, oldest first."""
 
     def entries(self) -> list[str]: ...
 
@@ -67,7 +67,7 @@ class Shell:
         format: ``table``, ``plain``, ``csv`` or ``json``.
         database: The name of the database. None is the user's home database.
         path: The directory of an embedded database.
-        summaries: Print after each statement what it did.
+        summaries: Print a summary after each statement.
         pages: Show results that are longer than the screen in a pager.
     """
 
@@ -127,16 +127,16 @@ class Shell:
     def run(self, statement: Statement) -> None:
         """Run one statement or command. Raises: StatementFailed, ExitShell."""
         if statement.is_command:
-            self._guarded(lambda: run_command(self, statement.text))
+            self._report_errors(lambda: run_command(self, statement.text))
         else:
-            self._guarded(lambda: self._run_cypher(statement.text))
+            self._report_errors(lambda: self._run_cypher(statement.text))
 
     def _run_cypher(self, text: str) -> None:
         if self.print_query(text, self.parameters).query_type == "r":
             self.last_read = text
 
     def print_query(self, text: str, parameters: dict[str, Any] | None = None) -> Summary:
-        """Run Cypher, and print its rows and what it did."""
+        """Run Cypher, and print its rows and summary."""
         began = time.perf_counter()
         result = self._start(text, parameters or {})
         rows = self._print_rows(result) if result.keys() else 0
@@ -265,10 +265,12 @@ class Shell:
         try:
             self.database_name()
         except SamyamaError as error:
-            self.say(error.message, "yellow")
+            self.print_message(error.message, "yellow")
             if not isinstance(error, Unreachable) and error.code != codes.CREDENTIALS_EXPIRED:
                 self.database, self._session = SYSTEM_DATABASE, None
-                self.say("SHOW DATABASES lists the databases, and :use DATABASE switches to one.")
+                self.print_message(
+                    "SHOW DATABASES lists the databases, and :use DATABASE switches to one."
+                )
 
     # ---------------------------------------------------------------------------------------------- completion
 
@@ -285,13 +287,13 @@ class Shell:
         """Print a line of the result."""
         self.console.print(Text(text), soft_wrap=True)
 
-    def say(self, text: str, style: str = "dim") -> None:
+    def print_message(self, text: str, style: str = "dim") -> None:
         """Print a message about the result."""
         _console(self._messages).print(Text(text, style=style), soft_wrap=True)
 
     def warn(self, text: str) -> None:
         """Print a message about an error."""
-        self.say(text, "bold red")
+        self.print_message(text, "bold red")
 
     def _describe(self, summary: Summary, rows: int | None, elapsed_ms: float) -> None:
         plan = summary.profile or summary.plan
@@ -301,10 +303,12 @@ class Shell:
         if not self.summaries:
             return
         for notification in summary.notifications:
-            self.say(f"{notification['severity'].lower()}: {notification['description']}", "yellow")
-        self.say(describe(summary, rows, elapsed_ms))
+            self.print_message(
+                f"{notification['severity'].lower()}: {notification['description']}", "yellow"
+            )
+        self.print_message(describe(summary, rows, elapsed_ms))
 
-    def _guarded(self, work: Callable[[], None]) -> None:
+    def _report_errors(self, work: Callable[[], None]) -> None:
         """Call ``work``, reporting any error and raising :class:`StatementFailed` instead."""
         try:
             work()
@@ -320,7 +324,7 @@ class Shell:
             raise StatementFailed(Exit.FAILED) from None
         except SamyamaError as error:
             self.warn(error.message)
-            self.say(error.code, "red")
+            self.print_message(error.code, "red")
             self._detect_transaction_end()
             if isinstance(error, OutcomeUnknown):
                 self.warn("The outcome is unknown: check the data before you retry.")

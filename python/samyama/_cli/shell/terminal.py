@@ -79,7 +79,7 @@ def _prompt(shell: Shell, splitter: Splitter) -> str:
 
 
 class _Lines:
-    """Line editing and history, if the platform has them. A statement of several lines is one entry of the history."""
+    """Line editing and history, if the platform has them. A multi-line statement is one history entry."""
 
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
@@ -146,8 +146,7 @@ class _Lines:
                 found = complete(before, self._shell.names(), COMMANDS)
             except (SamyamaError, OSError):
                 found = []
-            # Readline replaces more or less than the completed word, because it has its own rule
-            # for where a word begins.
+            # Readline has its own word boundaries, so it may replace more or less than the completed word.
             self._found = _fit(word, found)
         return self._found[state] if state < len(self._found) else None
 

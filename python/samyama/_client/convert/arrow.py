@@ -55,7 +55,7 @@ class Batches:
     def __next__(self) -> Any:
         if self._has_failed:
             raise ResultError(
-                "the reader has failed, and its remaining rows are lost: run the statement again"
+                "the reader failed, and its remaining rows are lost: run the statement again"
             )
         # This is set beforehand, because Ctrl-C can also interrupt an `except` clause.
         self._has_failed = True

@@ -34,7 +34,11 @@ def to_pandas(keys: Sequence[str], records: Sequence[Record], *, expand: bool) -
         )
     else:
         rows = [
-            {name: plain for key, value in record.items() for name, plain in _expanded(key, value)}
+            {
+                name: plain
+                for key, value in record.items()
+                for name, plain in _expand_value(key, value)
+            }
             for record in records
         ]
         frame = library.DataFrame(rows) if rows else library.DataFrame(columns=list(keys))
@@ -48,7 +52,7 @@ def to_pandas(keys: Sequence[str], records: Sequence[Record], *, expand: bool) -
     return result
 
 
-def _expanded(name: str, value: Any) -> list[tuple[str, Any]]:
+def _expand_value(name: str, value: Any) -> list[tuple[str, Any]]:
     """Return the columns for one value, with the names that Neo4j's driver uses."""
     match value:
         case Node():
@@ -68,11 +72,13 @@ def _expanded(name: str, value: Any) -> list[tuple[str, Any]]:
             name = f"{name}->"
         case list():
             return [
-                pair for i, item in enumerate(value) for pair in _expanded(f"{name}[].{i}", item)
+                pair
+                for i, item in enumerate(value)
+                for pair in _expand_value(f"{name}[].{i}", item)
             ]
         case dict():
             return [
-                pair for k, item in value.items() for pair in _expanded(f"{name}{{}}.{k}", item)
+                pair for k, item in value.items() for pair in _expand_value(f"{name}{{}}.{k}", item)
             ]
         case _:
             return [(name, value)]

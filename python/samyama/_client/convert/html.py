@@ -20,7 +20,7 @@ def _cell(value: Any) -> str:
 
 
 def render_table(keys: Sequence[str], rows: Sequence[Sequence[Any]], *, more: bool) -> str:
-    """Return a table of the first rows. ``more`` says that there are rows besides those in ``rows``.
+    """Return a table of the first rows. ``more`` means that ``rows`` was truncated.
 
     >>> render_table(["a<b"], [[1]], more=False)
     '<table><thead><tr><th>a&lt;b</th></tr></thead><tbody><tr><td>1</td></tr></tbody></table>'

@@ -28,10 +28,10 @@ def quote_name(name: str) -> str:
     return name if _PLAIN_NAME.match(name) else quoted_name(name)
 
 
-def quote_text(text: str) -> str:
+def quote_string(text: str) -> str:
     """Return a Cypher string literal.
 
-    >>> print(quote_text("it's\\n"))
+    >>> print(quote_string("it's\\n"))
     'it\\'s\\n'
     """
     return "'" + _ESCAPED.sub(lambda m: _ESCAPES.get(m[0], f"\\u{ord(m[0]):04x}"), text) + "'"
@@ -54,7 +54,7 @@ def display(value: Any) -> str:
         case dt.date() | dt.time() | dt.datetime() | Temporal() | Duration():
             return iso(value)
         case _:
-            return _written(value, display)
+            return _format_value(value, display)
 
 
 def literal(value: Any) -> str:
@@ -64,28 +64,28 @@ def literal(value: Any) -> str:
     """
     match value:
         case dt.datetime() if value.tzinfo is not None:
-            return f"datetime({quote_text(iso(value))})"
+            return f"datetime({quote_string(iso(value))})"
         case dt.datetime():
-            return f"localdatetime({quote_text(iso(value))})"
+            return f"localdatetime({quote_string(iso(value))})"
         case dt.date():
-            return f"date({quote_text(iso(value))})"
+            return f"date({quote_string(iso(value))})"
         case dt.time():
             function = "time" if value.tzinfo is not None else "localtime"
-            return f"{function}({quote_text(iso(value))})"
+            return f"{function}({quote_string(iso(value))})"
         case Temporal():
             function = value.kind.replace("_", "")
-            return f"{function}({quote_text(iso(value))})"
+            return f"{function}({quote_string(iso(value))})"
         case Duration():
-            return f"duration({quote_text(iso(value))})"
+            return f"duration({quote_string(iso(value))})"
         case float() if not math.isfinite(value):
             return f"({0 if math.isnan(value) else math.copysign(1, value)} / 0.0)"
         case bytes() | Node() | Relationship() | Path():
             raise TypeError(f"a {type(value).__name__.lower()} has no literal in Cypher")
         case _:
-            return _written(value, literal)
+            return _format_value(value, literal)
 
 
-def _written(value: Any, inner: Any) -> str:
+def _format_value(value: Any, inner: Any) -> str:
     match value:
         case None:
             return "NULL"
@@ -96,13 +96,13 @@ def _written(value: Any, inner: Any) -> str:
         case float():
             return _float(value)
         case str():
-            return quote_text(value)
+            return quote_string(value)
         case bytes():
             return f"0x{value.hex()}"
         case Point():
             return _point(value)
         case Vector(coordinate_type=name, coordinates=numbers):
-            return f"vector({_written(list(numbers), inner)}, {len(numbers)}, {name})"
+            return f"vector({_format_value(list(numbers), inner)}, {len(numbers)}, {name})"
         case UUID():
             return f"uuid('{value}')"
         case list():
@@ -129,7 +129,7 @@ def _point(point: Point) -> str:
 
 def _properties(entity: Mapping[str, Any], before: str) -> str:
     # Sorted by name, because the order in which properties are stored has no meaning.
-    return f"{before}{_written(dict(sorted(entity.items())), display)}" if entity else ""
+    return f"{before}{_format_value(dict(sorted(entity.items())), display)}" if entity else ""
 
 
 def _path(path: Path) -> str:
@@ -158,14 +158,14 @@ def iso(value: dt.date | dt.time | dt.datetime | Temporal | Duration) -> str:
         case dt.datetime():
             name = getattr(value.tzinfo, "key", None)
             zone = f"[{name}]" if name else ""
-            return _shortest(value) + zone
+            return _compact_iso(value) + zone
         case dt.time():
-            return _shortest(value)
+            return _compact_iso(value)
         case _:
             return value.isoformat()
 
 
-def _shortest(value: dt.time | dt.datetime) -> str:
+def _compact_iso(value: dt.time | dt.datetime) -> str:
     """Return the text that Cypher's toString() gives: half a second is ``.5``, UTC is ``Z``."""
     text = value.isoformat()
     if value.microsecond:
@@ -199,7 +199,7 @@ def _split(number: int, by: int) -> tuple[int, int]:
     return (-quotient, -rest) if number < 0 else (quotient, rest)
 
 
-def _civil(days: int) -> str:
+def _civil_date(days: int) -> str:
     """Return a date of the proleptic Gregorian calendar. Years outside 0 to 9999 have a sign."""
     # Days from 0000-03-01, in eras of 400 years (Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms").
     shifted = days + 719_468
@@ -232,14 +232,14 @@ def _temporal(value: Temporal) -> str:
     offset = value.offset_seconds or 0
     match value.kind:
         case "date":
-            return _civil(value.days)
+            return _civil_date(value.days)
         case "local_time":
             return _clock(value.seconds, value.nanoseconds)
         case "time":
             return _clock(value.seconds, value.nanoseconds) + _offset(offset)
         case kind:
             local = value.seconds + (offset if kind == "datetime" else 0)
-            text = f"{_civil(local // 86_400)}T{_clock(local % 86_400, value.nanoseconds)}"
+            text = f"{_civil_date(local // 86_400)}T{_clock(local % 86_400, value.nanoseconds)}"
             if kind == "local_datetime":
                 return text
             return text + _offset(offset) + (f"[{value.zone}]" if value.zone else "")

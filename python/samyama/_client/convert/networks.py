@@ -16,10 +16,10 @@ __all__ = ["entities", "to_networkx"]
 
 
 def to_networkx(records: Iterable[Record]) -> networkx.MultiDiGraph[str]:
-    """Return a graph of all nodes and relationships in the records, also those inside lists, maps and paths.
+    """Return a graph of all nodes and relationships in the records, including those inside lists, maps and paths.
 
-    The keys of nodes and edges are element ids. The attributes ``labels`` and ``type`` always hold
-    the labels and the type; a property of the same name is left out.
+    The keys of nodes and edges are element ids. The attributes ``labels`` and ``type`` always hold the labels and the
+    type; a property of the same name is omitted.
     """
     graph: networkx.MultiDiGraph[str] = require("networkx", "networkx").MultiDiGraph()
     for record in records:
@@ -38,13 +38,13 @@ def to_networkx(records: Iterable[Record]) -> networkx.MultiDiGraph[str]:
 def _add_edge(graph: Any, relationship: Relationship) -> None:
     start, end = relationship.start_node, relationship.end_node
     if start is None or end is None:
-        return  # The statement that returned it has deleted it, so its ends are unknown.
+        return  # Its statement deleted it, so its endpoints are unknown.
     attributes = {**relationship, "type": relationship.type}
     graph.add_edge(start.element_id, end.element_id, relationship.element_id, **attributes)
 
 
 def entities(value: Any) -> Iterator[Node | Relationship]:
-    """Return all nodes and relationships in a value, also those inside lists, maps and paths."""
+    """Return all nodes and relationships in a value, including those inside lists, maps and paths."""
     match value:
         case Node() | Relationship():
             yield value

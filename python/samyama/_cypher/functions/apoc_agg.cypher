@@ -27,9 +27,9 @@ apoc.agg.slice(value :: ANY, from = 0 :: INTEGER, to = -1 :: INTEGER) :: LIST<AN
 
 // The product of the numbers.
 apoc.agg.product(value :: FLOAT) :: ANY
-    CASE WHEN isEmpty(`agg.known values`(rows)) THEN 0.0 ELSE reduce(product = 1, one IN `agg.known values`(rows) | product * one) END
+    CASE WHEN isEmpty(`agg.known values`(rows)) THEN 0.0 ELSE reduce(product = 1, element IN `agg.known values`(rows) | product * element) END
 
-// The middle number, or the mean of the two in the middle.
+// The median.
 apoc.agg.median(value :: FLOAT) :: FLOAT
     [sorted IN [apoc.coll.sort(`agg.known values`(rows))] | (sorted[(size(sorted) - 1) / 2] * 1.0 + sorted[size(sorted) / 2]) / 2][0]
 

@@ -29,11 +29,11 @@ apoc.coll.dropDuplicateNeighbors(list :: LIST<ANY>) :: LIST<ANY>
 
 // The elements that occur more than once.
 apoc.coll.duplicates(coll :: LIST<ANY>) :: LIST<ANY>
-    [one IN apoc.coll.duplicatesWithCount(coll) | one.item]
+    [element IN apoc.coll.duplicatesWithCount(coll) | element.item]
 
 // The duplicate elements as maps of `item` and `count`.
 apoc.coll.duplicatesWithCount(coll :: LIST<ANY>) :: LIST<ANY>
-    [one IN apoc.coll.frequencies(coll) WHERE one.count > 1]
+    [element IN apoc.coll.frequencies(coll) WHERE element.count > 1]
 
 // A list that repeats the item.
 apoc.coll.fill(item :: STRING, count :: INTEGER) :: LIST<ANY>
@@ -43,23 +43,23 @@ apoc.coll.fill(item :: STRING, count :: INTEGER) :: LIST<ANY>
 apoc.coll.frequencies(coll :: LIST<ANY>) :: LIST<ANY>
     coalesce([same IN `apoc.grouped by`(coll, coll) | {item: same[0], count: size(same)}], [])
 
-// How often each element occurs, by the element as a string.
+// The number of occurrences of each element, keyed by its string form.
 apoc.coll.frequenciesAsMap(coll :: LIST<ANY>) :: MAP
-    apoc.map.fromPairs([one IN apoc.coll.frequencies(coll) | [one.item, one.count]])
+    apoc.map.fromPairs([element IN apoc.coll.frequencies(coll) | [element.item, element.count]])
 
-// The list with a value before a position. Null and a position outside of the list change nothing.
+// Inserts a value at an index. A null value or an out-of-range index has no effect.
 apoc.coll.insert(coll :: LIST<ANY>, index :: INTEGER, value :: ANY) :: LIST<ANY>
     CASE WHEN value IS NULL THEN coll ELSE apoc.coll.insertAll(coll, index, [value]) END
 
-// The same with several values.
+// Inserts several values at an index.
 apoc.coll.insertAll(coll :: LIST<ANY>, index :: INTEGER, values :: LIST<ANY>) :: LIST<ANY>
     CASE WHEN 0 <= index <= size(coll) AND values IS NOT NULL THEN coll[..index] + values + coll[index..] ELSE coll END
 
-// Whether both lists have the same elements equally often, in any order.
+// Whether the lists are equal, ignoring order.
 apoc.coll.isEqualCollection(coll :: LIST<ANY>, values :: LIST<ANY>) :: BOOLEAN
     size(apoc.coll.toSet([apoc.coll.sort(coll), apoc.coll.sort(values)])) = 1
 
-// How often the item is in the list.
+// The number of occurrences of the item.
 apoc.coll.occurrences(coll :: LIST<ANY>, item :: ANY) :: INTEGER
     coalesce(size(coll) - size(apoc.coll.removeAll(coll, [item])), 0)
 
@@ -77,7 +77,7 @@ apoc.coll.partition(coll :: LIST<ANY>, batchSize :: INTEGER) :: LIST<ANY>
 apoc.coll.randomItem(coll :: LIST<ANY>) :: ANY -- ROW
     coll[toInteger(rand() * size(coll))]
 
-// Random elements. With `allowRepick`, one can be drawn several times.
+// Random elements. `allowRepick` samples with replacement.
 apoc.coll.randomItems(coll :: LIST<ANY>, itemCount :: INTEGER, allowRepick = false :: BOOLEAN) :: LIST<ANY> -- ROW
     CASE WHEN coll IS NULL OR isEmpty(coll) OR itemCount <= 0 THEN []
     WHEN allowRepick THEN [i IN range(1, itemCount) | apoc.coll.randomItem(coll)]
@@ -87,33 +87,33 @@ apoc.coll.randomItems(coll :: LIST<ANY>, itemCount :: INTEGER, allowRepick = fal
 apoc.coll.remove(coll :: LIST<ANY>, index :: INTEGER, length = 1 :: INTEGER) :: LIST<ANY>
     CASE WHEN index >= 0 AND length > 0 THEN coll[..index] + coll[index..][length..] ELSE coll END
 
-// The list with a value at a position. Null and a position outside of the list change nothing.
+// Replaces the element at an index. A null value or an out-of-range index has no effect.
 apoc.coll.set(coll :: LIST<ANY>, index :: INTEGER, value :: ANY) :: LIST<ANY>
     CASE WHEN 0 <= index < size(coll) AND value IS NOT NULL THEN coll[..index] + [value] + coll[index + 1..] ELSE coll END
 
 // The elements in a random order.
 apoc.coll.shuffle(coll :: LIST<ANY>) :: LIST<ANY> -- ROW
-    coalesce(`apoc.sorted by`(coll, [one IN coll | [rand()]], [true]), [])
+    coalesce(`apoc.sorted by`(coll, [element IN coll | [rand()]], [true]), [])
 
-// Maps in descending order of a key. With `^` before it, the order is ascending.
+// Sorts maps by a key in descending order, or ascending with the prefix `^`.
 apoc.coll.sortMaps(list :: LIST<ANY>, prop :: STRING) :: LIST<ANY>
     coalesce(apoc.coll.sortMulti(list, [prop]), [])
 
-// The same for nodes.
+// Like apoc.coll.sortMaps, for nodes.
 apoc.coll.sortNodes(coll :: LIST<ANY>, prop :: STRING) :: LIST<ANY> -- PROPERTIES
     apoc.coll.sortMaps(coll, prop)
 
-// The same by several keys.
+// Like apoc.coll.sortMaps, with several keys.
 apoc.coll.sortMulti(coll :: LIST<ANY>, orderFields = [] :: LIST<ANY>, limit = -1 :: INTEGER, skip = 0 :: INTEGER) :: LIST<ANY> -- PROPERTIES
     `apoc.sorted by`(
         coll,
-        [one IN coll | [field IN orderFields | one[CASE WHEN field STARTS WITH '^' THEN substring(field, 1) ELSE field END]]],
+        [element IN coll | [field IN orderFields | element[CASE WHEN field STARTS WITH '^' THEN substring(field, 1) ELSE field END]]],
         [field IN coalesce(orderFields, []) | field STARTS WITH '^']
     )[apoc.coll.max([skip, 0])..][..CASE WHEN limit < 0 THEN size(coll) ELSE limit END]
 
-// The sum of the numbers, each without its fraction.
+// The sum of the numbers, each truncated to an integer.
 apoc.coll.sumLongs(coll :: LIST<ANY>) :: INTEGER
-    reduce(sum = 0, one IN coll | sum + toInteger(one * 1))
+    reduce(sum = 0, element IN coll | sum + toInteger(element * 1))
 
 // Pairs the elements of two lists by position.
 apoc.coll.zip(list1 :: LIST<ANY>, list2 :: LIST<ANY>) :: LIST<ANY>

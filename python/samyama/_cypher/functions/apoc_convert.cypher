@@ -1,4 +1,4 @@
-// A list as it is, and any other value in a list.
+// Wraps a value in a list, unless it already is one.
 apoc.convert.toList(value :: ANY) :: LIST<ANY>
     CASE WHEN value IS :: LIST<ANY> THEN value WHEN value IS :: PATH THEN apoc.path.elements({path: value}['path']) ELSE [value] END
 
@@ -10,23 +10,23 @@ apoc.convert.toSet(list :: ANY) :: LIST<ANY>
 apoc.convert.toMap(map :: ANY) :: MAP -- PROPERTIES
     apoc.any.properties(map)
 
-// A node as it is, and null for any other value.
+// The value if it is a node, otherwise null.
 apoc.convert.toNode(node :: ANY) :: NODE
     CASE WHEN node IS :: NODE THEN node END
 
-// A relationship as it is, and null for any other value.
+// The value if it is a relationship, otherwise null.
 apoc.convert.toRelationship(rel :: ANY) :: RELATIONSHIP
     CASE WHEN rel IS :: RELATIONSHIP THEN rel END
 
-// The value that a property holds as JSON.
+// Parses a property as JSON.
 apoc.convert.getJsonProperty(node :: NODE, key :: STRING) :: ANY -- PROPERTIES
     apoc.convert.fromJsonList('[' + node[key] + ']')[0]
 
-// The map that a property holds as JSON.
+// Parses a property as a JSON object.
 apoc.convert.getJsonPropertyMap(node :: NODE, key :: STRING) :: MAP -- PROPERTIES
     apoc.convert.fromJsonMap(node[key])
 
-// The name that APOC has for the type of a value, without that of its elements.
+// APOC's name for a value's type, without the element type.
 `meta.type name`(value :: ANY) :: STRING
     [name IN [split(replace(valueType([value][0]), ' NOT NULL', ''), '<')[0]] | coalesce(
         {`ZONED DATETIME`: 'DATE_TIME', `LOCAL DATETIME`: 'LOCAL_DATE_TIME', `ZONED TIME`: 'TIME', `LOCAL TIME`: 'LOCAL_TIME'}[name], name)][0]
@@ -34,7 +34,7 @@ apoc.convert.getJsonPropertyMap(node :: NODE, key :: STRING) :: MAP -- PROPERTIE
 // The type of a value, such as `LIST OF INTEGER`. Only the first ten elements of a list are inspected.
 apoc.meta.cypher.type(value :: ANY) :: STRING
     CASE WHEN value IS :: LIST<ANY> NOT NULL
-    THEN [names IN [apoc.coll.toSet([one IN value[..10] | `meta.type name`(one)])] |
+    THEN [names IN [apoc.coll.toSet([element IN value[..10] | `meta.type name`(element)])] |
         'LIST OF ' + CASE size(names) WHEN 1 THEN names[0] ELSE 'ANY' END][0]
     ELSE `meta.type name`(value) END
 
@@ -46,18 +46,18 @@ apoc.meta.cypher.isType(value :: ANY, type :: STRING) :: BOOLEAN
 apoc.meta.cypher.types(props :: ANY) :: MAP -- PROPERTIES
     coalesce(apoc.map.fromPairs([key IN keys(apoc.any.properties(props)) | [key, apoc.meta.cypher.type(props[key])]]), {})
 
-// The milliseconds of a unit.
+// The length of a unit in milliseconds.
 `date.unit milliseconds`(unit :: STRING) :: INTEGER
     coalesce(CASE WHEN lower(unit) IN ['ms', 'milli', 'millis', 'milliseconds'] THEN 1
         WHEN lower(unit) IN ['s', 'second', 'seconds'] THEN 1000 WHEN lower(unit) IN ['m', 'minute', 'minutes'] THEN 60000
         WHEN lower(unit) IN ['h', 'hour', 'hours'] THEN 3600000 WHEN lower(unit) IN ['d', 'day', 'days'] THEN 86400000 END,
         `apoc.fail with`('apoc.date', 'the units are ms, s, m, h and d'))
 
-// A time in another unit, without the fraction.
+// Converts a time to another unit, truncating the result.
 apoc.date.convert(time :: INTEGER, unit :: STRING, toUnit :: STRING) :: INTEGER
     time * `date.unit milliseconds`(unit) / `date.unit milliseconds`(toUnit)
 
-// A time with a span of another unit added to it.
+// Adds an amount in another unit to a time.
 apoc.date.add(time :: INTEGER, unit :: STRING, addValue :: INTEGER, addUnit :: STRING) :: INTEGER
     time + apoc.date.convert(addValue, addUnit, unit)
 
@@ -65,11 +65,11 @@ apoc.date.add(time :: INTEGER, unit :: STRING, addValue :: INTEGER, addUnit :: S
 apoc.date.currentTimestamp() :: INTEGER -- ROW
     datetime.realtime().epochMillis
 
-// The milliseconds since 1970 of a time in ISO 8601.
+// Converts an ISO 8601 string to Unix milliseconds.
 apoc.date.fromISO8601(time :: STRING) :: INTEGER
     datetime(time).epochMillis
 
-// A time since 1970 in ISO 8601.
+// Formats a Unix time as ISO 8601.
 apoc.date.toISO8601(time :: INTEGER, unit = 'ms' :: STRING) :: STRING
     apoc.date.format(time, unit, "yyyy-MM-dd'T'HH:mm:ss.SSSXXX")
 

@@ -1,4 +1,4 @@
-// The properties of a node, relationship or map; with `keys`, only those.
+// The properties of a node, relationship or map, optionally restricted to `keys`.
 apoc.any.properties(object :: ANY, keys = null :: LIST<ANY>) :: MAP -- PROPERTIES
     CASE WHEN NOT object IS :: NODE | RELATIONSHIP | MAP THEN null WHEN keys IS NULL THEN properties(object)
     ELSE apoc.map.fromPairs([key IN keys(object) WHERE key IN keys | [key, object[key]]]) END
@@ -19,15 +19,15 @@ apoc.node.labels(node :: NODE) :: LIST<STRING> -- LABELS
 apoc.node.relationship.exists(node :: NODE, relTypes = '' :: STRING) :: BOOLEAN -- RELATIONSHIPS
     apoc.node.degree(node, coalesce(relTypes, '')) > 0
 
-// The types of the relationships of a node; with `relTypes`, those of them that it has.
+// A node's relationship types, optionally restricted to `relTypes`.
 apoc.node.relationship.types(node :: NODE, relTypes = '' :: STRING) :: LIST<STRING> -- RELATIONSHIPS
     CASE WHEN node IS NULL OR coalesce(relTypes, '') = '' THEN `apoc.relationship types`(node)
-    ELSE [one IN apoc.text.split(relTypes, '[|]') WHERE apoc.node.degree(node, one) > 0 | btrim(one, '<>:` ')] END
+    ELSE [element IN apoc.text.split(relTypes, '[|]') WHERE apoc.node.degree(node, element) > 0 | btrim(element, '<>:` ')] END
 
 // For each of the types and directions, whether the node has such a relationship.
 apoc.node.relationships.exist(node :: NODE, relTypes = '' :: STRING) :: MAP -- RELATIONSHIPS
     CASE WHEN node IS NOT NULL AND relTypes <> ''
-    THEN apoc.map.fromPairs([one IN apoc.text.split(relTypes, '[|]') | [one, apoc.node.degree(node, one) > 0]]) END
+    THEN apoc.map.fromPairs([element IN apoc.text.split(relTypes, '[|]') | [element, apoc.node.degree(node, element) > 0]]) END
 
 // The same as id().
 apoc.rel.id(rel :: RELATIONSHIP) :: INTEGER
@@ -45,7 +45,7 @@ apoc.rel.startNode(rel :: RELATIONSHIP) :: NODE
 apoc.rel.endNode(rel :: RELATIONSHIP) :: NODE
     endNode(rel)
 
-// The nodes and relationships of a path, in turn.
+// The alternating nodes and relationships of a path.
 apoc.path.elements(path :: PATH) :: LIST<ANY>
     nodes(path)[..1] + apoc.coll.flatten(apoc.coll.zip(relationships(path), tail(nodes(path))))
 
@@ -53,7 +53,7 @@ apoc.path.elements(path :: PATH) :: LIST<ANY>
 apoc.cypher.runFirstColumnMany(statement :: STRING, params :: MAP) :: LIST<ANY> -- ROW, LABELS, PROPERTIES, RELATIONSHIPS
     `first column`(statement, params)
 
-// The first of these values.
+// The first value in the first column of a read-only query.
 apoc.cypher.runFirstColumnSingle(statement :: STRING, params :: MAP) :: ANY -- ROW, LABELS, PROPERTIES, RELATIONSHIPS
     head(`first column`(statement, params))
 

@@ -2,7 +2,7 @@
 apoc.text.capitalize(text :: STRING) :: STRING
     upper(left(text, 1)) + substring(text, 1)
 
-// The same for each word.
+// Capitalizes each word.
 apoc.text.capitalizeAll(text :: STRING) :: STRING
     trim(apoc.text.join([word IN split(text, ' ') | apoc.text.capitalize(word)], ' '))
 
@@ -10,38 +10,38 @@ apoc.text.capitalizeAll(text :: STRING) :: STRING
 apoc.text.decapitalize(text :: STRING) :: STRING
     lower(left(text, 1)) + substring(text, 1)
 
-// The same for each word.
+// Lowercases the first character of each word.
 apoc.text.decapitalizeAll(text :: STRING) :: STRING
     trim(apoc.text.join([word IN split(text, ' ') | apoc.text.decapitalize(word)], ' '))
 
-// The words joined, such as `fooBar`.
+// Converts to camel case: `fooBar`.
 apoc.text.camelCase(text :: STRING) :: STRING
     apoc.text.decapitalize(apoc.text.upperCamelCase(text))
 
-// The words joined, such as `FooBar`.
+// Converts to upper camel case: `FooBar`.
 apoc.text.upperCamelCase(text :: STRING) :: STRING
     apoc.text.join([word IN apoc.text.split(text, '[^\\p{L}0-9]+') | apoc.text.capitalize(lower(word))], '')
 
-// The words joined, such as `FOO_BAR`. Each letter in upper case begins a word.
+// Converts to upper snake case: `FOO_BAR`. Each uppercase letter starts a word.
 apoc.text.toUpperCase(text :: STRING) :: STRING
     apoc.text.join([word IN apoc.text.regexGroups(text, '[A-Z][a-z0-9ßıſﬀ-ﬆ]*|[a-z0-9ßıſﬀ-ﬆ]+') | upper(word[0])], '_')
 
 // Swaps upper and lower case.
 apoc.text.swapCase(text :: STRING) :: STRING
-    apoc.text.join([one IN split(text, '') |
-        CASE WHEN one <> lower(one) THEN left(lower(one), 1) WHEN size(upper(one)) = 1 THEN upper(one) ELSE one END], '')
+    apoc.text.join([element IN split(text, '') |
+        CASE WHEN element <> lower(element) THEN left(lower(element), 1) WHEN size(upper(element)) = 1 THEN upper(element) ELSE element END], '')
 
 // Only the letters and digits, in lower case and without accents. German umlauts become two letters.
 apoc.text.clean(text :: STRING) :: STRING
     apoc.text.replace(
-        normalize(reduce(so_far = lower(text), pair IN ['äae', 'öoe', 'üue', 'ßss'] | replace(so_far, left(pair, 1), right(pair, 2))), NFD),
+        normalize(reduce(folded = lower(text), pair IN ['äae', 'öoe', 'üue', 'ßss'] | replace(folded, left(pair, 1), right(pair, 2))), NFD),
         '[^\\p{L}\\p{N}]+', '')
 
 // Whether two strings are equal after apoc.text.clean.
 apoc.text.compareCleaned(text1 :: STRING, text2 :: STRING) :: BOOLEAN
     coalesce(apoc.text.clean(text1) = apoc.text.clean(text2), false)
 
-// The words with a delimiter between them.
+// Joins the words with a delimiter.
 apoc.text.slug(text :: STRING, delimiter = '-' :: STRING) :: STRING
     apoc.text.replace(trim(text), '[^\\p{L}0-9_]+', delimiter)
 
@@ -77,7 +77,7 @@ apoc.text.hexValue(value :: INTEGER) :: STRING
 apoc.text.hexCharAt(text :: STRING, index :: INTEGER) :: STRING
     apoc.text.hexValue(apoc.text.charAt(text, index))
 
-// Random characters out of `valid`. They must not be used as a secret.
+// A random string of characters from `valid`. Not suitable for secrets.
 apoc.text.random(length :: INTEGER, valid = 'A-Za-z0-9' :: STRING) :: STRING -- ROW
     apoc.text.join(apoc.coll.randomItems(split(
         replace(replace(replace(valid, 'A-Z', 'ABCDEFGHIJKLMNOPQRSTUVWXYZ'), 'a-z', 'abcdefghijklmnopqrstuvwxyz'), '0-9', '0123456789'),
@@ -87,7 +87,7 @@ apoc.text.random(length :: INTEGER, valid = 'A-Za-z0-9' :: STRING) :: STRING -- 
 apoc.text.levenshteinDistance(text1 :: STRING, text2 :: STRING) :: INTEGER
     apoc.text.distance(text1, text2)
 
-// From 0 to 1 for equal strings, by the Levenshtein distance.
+// Levenshtein similarity, from 0 to 1 (equal).
 apoc.text.levenshteinSimilarity(text1 :: STRING, text2 :: STRING) :: FLOAT
     [longest IN [apoc.coll.max([size(text1), size(text2), 1])] | (longest - apoc.text.distance(text1, text2)) * 1.0 / longest][0]
 
@@ -100,15 +100,15 @@ apoc.text.hammingDistance(text1 :: STRING, text2 :: STRING) :: INTEGER
     CASE WHEN size(text1) <> size(text2) THEN `apoc.fail with`('apoc.text.hammingDistance', 'the strings must have the same length')
     ELSE size([pair IN apoc.coll.zip(split(text1, ''), split(text2, '')) WHERE pair[0] <> pair[1]]) END
 
-// The pairs of characters that follow each other in a word, in upper case.
+// The uppercase bigrams of each word.
 `text.letter pairs`(text :: STRING) :: ANY
     apoc.coll.flatten([word IN apoc.text.split(upper(text), '\\s+') | apoc.coll.pairsMin(split(word, ''))])
 
-// From 0 to 1 for equal strings, by the pairs of characters that both have.
+// Bigram similarity, from 0 to 1 (equal).
 apoc.text.sorensenDiceSimilarity(text1 :: STRING, text2 :: STRING) :: FLOAT
     CASE WHEN text1 IS NULL OR text2 IS NULL THEN null
     WHEN apoc.text.split(upper(trim(text1)), '\\s+') = apoc.text.split(upper(trim(text2)), '\\s+') THEN 1.0
     ELSE [pairs IN [[`text.letter pairs`(text1), `text.letter pairs`(text2)]] |
-        2.0 * reduce(common = 0, sides IN `apoc.grouped by`([one IN pairs[0] | 1] + [one IN pairs[1] | 2], pairs[0] + pairs[1]) |
+        2.0 * reduce(common = 0, sides IN `apoc.grouped by`([element IN pairs[0] | 1] + [element IN pairs[1] | 2], pairs[0] + pairs[1]) |
             common + apoc.coll.min([apoc.coll.occurrences(sides, 1), apoc.coll.occurrences(sides, 2)])
         ) / size(pairs[0] + pairs[1])][0] END

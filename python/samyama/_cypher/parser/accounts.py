@@ -90,24 +90,24 @@ class Accounts(Privileges):
         """Parses one clause after its SET."""
         at = self.start()
         if self.accept_words("PASSWORD", "CHANGE"):
-            self._once(user.must_change_password, "SET PASSWORD CHANGE", at)
+            self._reject_duplicate(user.must_change_password, "SET PASSWORD CHANGE", at)
             user.must_change_password = self._required()
         elif self.accept_word("STATUS"):
-            self._once(user.is_suspended, "SET STATUS", at)
+            self._reject_duplicate(user.is_suspended, "SET STATUS", at)
             user.is_suspended = self.accept_word("SUSPENDED")
             if not user.is_suspended:
                 self.expect_word("ACTIVE")
         elif self.accept_words("HOME", "DATABASE"):
-            self._once(user.home_database, "SET HOME DATABASE", at)
+            self._reject_duplicate(user.home_database, "SET HOME DATABASE", at)
             user.home_database = self.database_name()
         elif self.is_word("PASSWORD") or self.is_word("PASSWORD", 1):
-            self._once(user.password, "SET PASSWORD", at)
+            self._reject_duplicate(user.password, "SET PASSWORD", at)
             user.is_encrypted = self.accept_word("ENCRYPTED")
             self.accept_word("PLAINTEXT")
             self.expect_word("PASSWORD")
             user.password = self._password()
             if self.accept_word("CHANGE"):
-                self._once(user.must_change_password, "SET PASSWORD CHANGE", at)
+                self._reject_duplicate(user.must_change_password, "SET PASSWORD CHANGE", at)
                 user.must_change_password = self._required()
         else:
             self.fail_expected("PASSWORD, STATUS, HOME DATABASE or AUTH")
@@ -126,7 +126,7 @@ class Accounts(Privileges):
             self._setting(user)
         self.expect_op("}")
 
-    def _once(self, before: object, clause: str, at: int) -> None:
+    def _reject_duplicate(self, before: object, clause: str, at: int) -> None:
         if before is not None:
             self.fail(f"Duplicate `{clause}` clause", at=at)
 
@@ -153,7 +153,7 @@ class Accounts(Privileges):
     # -------------------------------------------------------------------------------------------------------- SHOW
 
     def show_accounts(self) -> ast.Show | None:
-        """Parses SHOW up to YIELD or WHERE. Returns None if it is about neither users, roles nor privileges."""
+        """Parses SHOW for users, roles or privileges, up to YIELD or WHERE. Returns None for other targets."""
         start, lookahead = self.start(), 1
         kinds = [
             word for word in ("ALL", "POPULATED", "SUPPORTED", "CURRENT") if self.is_word(word, 1)
@@ -188,7 +188,7 @@ class Accounts(Privileges):
         return ast.Show(start, 0, what, None, False, None, [], names, target, kinds)
 
     def _owners(self, kind: str) -> tuple[list[ast.Expr], str]:
-        """Parses the names before PRIVILEGES. Returns them, and the key of what is shown."""
+        """Parses the names before PRIVILEGES. Returns them and the SHOW target."""
 
         def is_privilege() -> bool:
             return self.accept_word("PRIVILEGES") or self.accept_word("PRIVILEGE")

@@ -30,7 +30,7 @@ CONCATENATE = "operator ||"
 #: Comparison operators.
 COMPARISONS = ("=", "<>", "<", "<=", ">", ">=")
 QUANTIFIERS = ("ALL", "ANY", "NONE", "SINGLE")
-#: Words at the beginning of an expression that may be more than a name.
+#: Keywords that can start an expression.
 ATOM_WORDS = {
     *(
         "TRUE",
@@ -147,7 +147,7 @@ _METRICS = {
 class Atoms(Patterns, Types):
     """Parses expressions without their operators."""
 
-    def test_of(self, subject: ast.Expr) -> ast.Expr:
+    def parse_test(self, subject: ast.Expr) -> ast.Expr:
         """Parses the operators after an already parsed operand. ``Expressions`` implements it."""
         raise AssertionError(f"the expression parser implements predicates on {subject}")
 
@@ -255,7 +255,7 @@ class Atoms(Patterns, Types):
                 return ast.Literal(start, self.end(), name)
         return None
 
-    def _keyword(self, function: str, place: int) -> ast.Expr | None:
+    def _keyword(self, function: str, position: int) -> ast.Expr | None:
         """Parses an argument that is a word, such as FLOAT32, as a string.
 
         Returns None if an expression is expected at this position.
@@ -263,10 +263,10 @@ class Atoms(Patterns, Types):
         start = self.start()
         if function == "normalize" and self.is_op(")", 1):
             return self._normal_form()
-        if (function, place) == ("vector", 2):
+        if (function, position) == ("vector", 2):
             name = self.coordinate_type()
             return ast.Literal(start, self.end(), name)
-        metrics = _METRICS.get((function, place), ())
+        metrics = _METRICS.get((function, position), ())
         for metric in metrics:
             if self.accept_word(metric):
                 return ast.Literal(start, self.end(), metric)
@@ -367,10 +367,10 @@ class Atoms(Patterns, Types):
                     raise
             if not self.joining_bars:
                 return where
-            # The last joining bar cannot join, because the text after it would be wrong.
+            # Treating the last bar as a label operator caused a syntax error.
             self.ending_bars.add(self.joining_bars[-1])
 
-    def _is_used_after_bar(self, variable: str | None, place: int) -> bool:
+    def _is_used_after_bar(self, variable: str | None, position: int) -> bool:
         """Returns whether the variable follows the last joining bar.
 
         A bar inside brackets of the condition cannot end the WHERE, so the result is false for it.
@@ -378,7 +378,7 @@ class Atoms(Patterns, Types):
         if not self.joining_bars:
             return False
         bar = self.joining_bars[-1]
-        marks = [self.uppers[at] for at in range(place, bar) if self.kinds[at] == OPERATOR]
+        marks = [self.uppers[at] for at in range(position, bar) if self.kinds[at] == OPERATOR]
         is_inside = sum((mark in ("(", "[", "{")) - (mark in (")", "]", "}")) for mark in marks) > 0
         return not is_inside and self.kinds[bar + 1] != STRING and self.values[bar + 1] == variable
 
@@ -463,7 +463,7 @@ class Atoms(Patterns, Types):
         while not found or (subject and self.accept_op(",")):
             if subject and self._begins_test():
                 left = ast.Variable(self.start(), self.start(), subject)
-                found.append(_When(self.test_of(left), is_test=True))
+                found.append(_When(self.parse_test(left), is_test=True))
             else:
                 found.append(_When(self.expression(), is_test=False))
         return found
@@ -471,8 +471,7 @@ class Atoms(Patterns, Types):
     def _begins_test(self) -> bool:
         """Returns whether an operator follows whose left side is the subject.
 
-        A word such as CONTAINS may also be the name of a variable. It is one if the token after it
-        shows that the name ends there.
+        A word such as CONTAINS may also be the name of a variable. The next token decides.
         """
         word = self.uppers[self.at]
         if word in COMPARISONS or word == "=~":
@@ -496,7 +495,7 @@ class Atoms(Patterns, Types):
             name += "_"
         return name
 
-    def chained(self, operands: list[ast.Expr], operators: list[str]) -> ast.Expr:
+    def chain_operands(self, operands: list[ast.Expr], operators: list[str]) -> ast.Expr:
         """Joins operands from the left, as in ``a + b - c``. ``operators[i]`` precedes ``operands[i + 1]``.
 
         Two thousand additions would become a tree that is two thousand levels deep. So a long run
@@ -516,7 +515,7 @@ class Atoms(Patterns, Types):
                     left = ast.Call(left.start, group[-1].end, CONCATENATE, [left, *group])
                     links += 1
             elif length > RUN_MAX:
-                left = self._folded(left, operator, run_operands)
+                left = self._fold_run(left, operator, run_operands)
                 links += 1
             else:
                 for right in run_operands:
@@ -525,7 +524,7 @@ class Atoms(Patterns, Types):
         self.check_chain(links)
         return left
 
-    def _folded(self, first: ast.Expr, operator: str, rest: list[ast.Expr]) -> ast.Expr:
+    def _fold_run(self, first: ast.Expr, operator: str, rest: list[ast.Expr]) -> ast.Expr:
         """Returns the reduce() that replaces a long run of one operator."""
         start, end = first.start, rest[-1].end
         total, following = self._sum_names

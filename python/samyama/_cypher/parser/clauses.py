@@ -1,4 +1,4 @@
-"""Parses clauses. Newer forms that mean the same as an older clause become that clause, for example LET a WITH."""
+"""Parses clauses. Newer syntax is desugared to equivalent older clauses, such as LET to WITH."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Clauses(Matching):
         """Parses the next clause. Returns None if the next word does not begin one."""
         if self.kinds[self.at] != NAME:
             return None
-        start, reader = self.start(), _READERS.get(self.uppers[self.at])
+        start, reader = self.start(), _PARSERS.get(self.uppers[self.at])
         if reader is None:
             return None
         clause = reader(self)
@@ -163,7 +163,7 @@ class Clauses(Matching):
         limit = self.expression() if self.accept_word("LIMIT") else None
         return order, skip, limit
 
-    def _cut(self) -> ast.Clause:
+    def _standalone_order(self) -> ast.Clause:
         """Parses ORDER BY, SKIP and LIMIT between other clauses. ``LIMIT 1`` means ``WITH * LIMIT 1``."""
         order, skip, limit = self.order_skip_limit()
         return ast.Projection(0, 0, False, False, True, [], order, skip, limit, None)
@@ -434,7 +434,7 @@ class Clauses(Matching):
 
 
 #: The method that parses a clause, by the clause's first word.
-_READERS: dict[str, Callable[[Clauses], ast.Clause]] = {
+_PARSERS: dict[str, Callable[[Clauses], ast.Clause]] = {
     "MATCH": Clauses._match,
     "OPTIONAL": Clauses._match,
     "UNWIND": Clauses._unwind,
@@ -455,8 +455,8 @@ _READERS: dict[str, Callable[[Clauses], ast.Clause]] = {
     "FINISH": Clauses._finish,
     "FILTER": Clauses._filter,
     "LET": Clauses._let,
-    "ORDER": Clauses._cut,
-    "SKIP": Clauses._cut,
-    "OFFSET": Clauses._cut,
-    "LIMIT": Clauses._cut,
+    "ORDER": Clauses._standalone_order,
+    "SKIP": Clauses._standalone_order,
+    "OFFSET": Clauses._standalone_order,
+    "LIMIT": Clauses._standalone_order,
 }

@@ -8,7 +8,7 @@ from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.lexer import EOF, PARAMETER
 from samyama._cypher.parser.databases import Databases
-from samyama._cypher.procedures.shown import KINDS, SHOWN, show_target
+from samyama._cypher.procedures.show import KINDS, SHOW_COMMANDS, show_target
 
 __all__ = ["Commands"]
 
@@ -243,7 +243,7 @@ class Commands(Databases):
         self.at += 1
         what = self.uppers[self.at].lower()
         if self.is_word("ON", 1) and (self.is_op(":", 2) or self.is_op("(", 2)):
-            described = self._described(what)
+            described = self._drop_target(what)
             return ast.Drop(start, self.end(), what, "", False, None, described)
         self.at += 1
         name, name_from = "", None
@@ -253,7 +253,7 @@ class Commands(Databases):
             name = self.expect_name(f"the name of the {what}")
         return ast.Drop(start, self.end(), what, name, self.accept_words("IF", "EXISTS"), name_from)
 
-    def _described(self, what: str) -> ast.CreateIndex | ast.CreateConstraint:
+    def _drop_target(self, what: str) -> ast.CreateIndex | ast.CreateConstraint:
         """Parses ``INDEX ON :Label(key)`` or ``CONSTRAINT ON (n:Label) ASSERT ...`` after DROP."""
         if what == "index":
             self.at += 1
@@ -291,7 +291,7 @@ class Commands(Databases):
             words.append(self.uppers[self.at])
             self.at += 1
         what = " ".join([*words, self.uppers[self.at]])
-        if words and not re.fullmatch(SHOWN[target].words, " ".join(words)):
+        if words and not re.fullmatch(SHOW_COMMANDS[target].words, " ".join(words)):
             self.fail(f"Invalid input '{' '.join(words)}' in SHOW {what}", at=start)
         self.at += 1
         kinds = [kind for word in words for kind in KINDS.get(word, [word])]
@@ -303,7 +303,7 @@ class Commands(Databases):
                     " impersonate that user, or SHOW USER name PRIVILEGES"
                 )
                 self.fail(message, e.NOT_SUPPORTED)
-        names = self._shown_names() if SHOWN[target].takes_names else []
+        names = self._show_names() if SHOW_COMMANDS[target].takes_names else []
         return self._finish_show(
             ast.Show(start, 0, what, None, False, None, [], names, target, kinds)
         )
@@ -314,12 +314,12 @@ class Commands(Databases):
         if not (self.accept_word("TRANSACTION") or self.accept_word("TRANSACTIONS")):
             self.fail_expected("TRANSACTIONS")
         show = ast.Show(start, 0, "TERMINATED", None, False, None, [], target="TERMINATED")
-        show.names = self._shown_names()
+        show.names = self._show_names()
         if not show.names:
             self.fail_expected("a transaction id as a string")
         return self._finish_show(show)
 
-    def _shown_names(self) -> list[ast.Expr]:
+    def _show_names(self) -> list[ast.Expr]:
         """Parses the names after the command: one name, strings separated by commas, a parameter or a list."""
         if self.kinds[self.at] == EOF or any(
             self.is_word(word) for word in ("YIELD", "WHERE", "RETURN")

@@ -7,7 +7,7 @@ from typing import NoReturn
 from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.errors import CypherError, Problem, did_you_mean
-from samyama._cypher.lexer import EOF, NAME, OPERATOR, QUOTED, TYPESET, Tokens
+from samyama._cypher.lexer import EOF, NAME, OPERATOR, QUOTED, TYPOGRAPHIC, Tokens
 
 __all__ = ["CHAIN_MAX", "DEPTH_MAX", "Cursor"]
 
@@ -180,11 +180,9 @@ class Cursor:
     def check_sign(self) -> None:
         """Rejects a typographic dash or angle bracket, which is accepted in patterns only."""
         sign = self.values[self.at]
-        if sign in TYPESET:
-            message = (
-                f"Invalid character '{sign}' (U+{ord(str(sign)):04X}): write '{TYPESET[str(sign)]}'"
-            )
-            self.fail(message, e.UNREADABLE_CHARACTER)
+        if sign in TYPOGRAPHIC:
+            message = f"Invalid character '{sign}' (U+{ord(str(sign)):04X}): write '{TYPOGRAPHIC[str(sign)]}'"
+            self.fail(message, e.INVALID_CHARACTER)
 
     def expect_word(self, *words: str) -> None:
         for word in words:

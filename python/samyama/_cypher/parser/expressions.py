@@ -69,7 +69,7 @@ class Expressions(Atoms):
     def _comparison(self) -> ast.Expr:
         return self._comparison_of(self._predicate())
 
-    def test_of(self, subject: ast.Expr) -> ast.Expr:
+    def parse_test(self, subject: ast.Expr) -> ast.Expr:
         """Parses the operators after an already parsed operand, such as ``> 3`` in ``CASE x WHEN > 3``."""
         return self._comparison_of(self._predicate_of(subject))
 
@@ -169,7 +169,6 @@ class Expressions(Atoms):
         return self.begins_label(1) and (not self.is_name(1) or self.begins_operand(1))
 
     def _type_predicate(self, left: ast.Expr, operator: str) -> ast.Expr:
-        """Parses the type after ``IS ::`` or ``IS NOT ::``."""
         kind = ast.Literal(self.start(), 0, self.type_text())
         kind.end = self.end()
         call = ast.Call(left.start, self.end(), IS_TYPE, [left, kind])
@@ -192,7 +191,7 @@ class Expressions(Atoms):
             operators.append(self.uppers[self.at])
             self.at += 1
             operands.append(self._multiplicative())
-        return self.chained(operands, operators)
+        return self.chain_operands(operands, operators)
 
     def _multiplicative(self) -> ast.Expr:
         left = self._power()
@@ -203,7 +202,7 @@ class Expressions(Atoms):
             operators.append(self.uppers[self.at])
             self.at += 1
             operands.append(self._power())
-        return self.chained(operands, operators)
+        return self.chain_operands(operands, operators)
 
     def _power(self) -> ast.Expr:
         left = self._unary()
@@ -212,7 +211,7 @@ class Expressions(Atoms):
         operands = [left]
         while self.accept_op("^"):
             operands.append(self._unary())
-        return self.chained(operands, ["^"] * (len(operands) - 1))
+        return self.chain_operands(operands, ["^"] * (len(operands) - 1))
 
     def _unary(self) -> ast.Expr:
         sign = self.uppers[self.at]

@@ -109,13 +109,15 @@ class Matching(Expressions):
         self.fail(f"`{variable}` must be a single node or relationship of this MATCH", at=start)
 
     def _conditions(self, variable: str, condition: ast.Expr) -> Iterator[ast.SearchCondition]:
-        def one(subject: ast.Expr, operator: str, operand: ast.Expr) -> ast.SearchCondition:
+        def single_condition(
+            subject: ast.Expr, operator: str, operand: ast.Expr
+        ) -> ast.SearchCondition:
             key = _key_of(subject, variable)
             if key is None:
                 self._reject_condition(variable, condition)
             return ast.SearchCondition(condition.start, condition.end, key, operator, operand)
 
-        def truth(value: bool) -> ast.Expr:
+        def boolean(value: bool) -> ast.Expr:
             return ast.Literal(condition.end, condition.end, value)
 
         match condition:
@@ -124,17 +126,19 @@ class Matching(Expressions):
             }:
                 for left, operator, right in zip(operands, operators, operands[1:], strict=False):
                     if _key_of(left, variable) is None:
-                        yield one(right, _COMPARISONS[operator][1], left)
+                        yield single_condition(right, _COMPARISONS[operator][1], left)
                     else:
-                        yield one(left, _COMPARISONS[operator][0], right)
+                        yield single_condition(left, _COMPARISONS[operator][0], right)
             case ast.Binary(operator="IN"):
-                yield one(condition.left, "in", condition.right)
+                yield single_condition(condition.left, "in", condition.right)
             case ast.Unary(operator="IS NULL" | "IS NOT NULL"):
-                yield one(condition.operand, "isNull", truth(condition.operator == "IS NULL"))
+                yield single_condition(
+                    condition.operand, "isNull", boolean(condition.operator == "IS NULL")
+                )
             case ast.Unary(operator="NOT"):
-                yield one(condition.operand, "eq", truth(False))
+                yield single_condition(condition.operand, "eq", boolean(False))
             case _:
-                yield one(condition, "eq", truth(True))
+                yield single_condition(condition, "eq", boolean(True))
 
     def _reject_condition(self, variable: str, condition: ast.Expr) -> NoReturn:
         message = (

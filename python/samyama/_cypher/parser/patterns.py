@@ -26,7 +26,7 @@ class Patterns(Cursor):
             return False
         depth, size = 0, len(self.kinds)
         inner = position + 1
-        # After the parenthesis a node has `)`, `:` or `{`, perhaps with a name before it.
+        # In a node pattern, the parenthesis is followed by an optional name and then `)`, `:` or `{`.
         if inner < size and self.kinds[inner] in (0, 1):
             inner += 1
         if (
@@ -52,14 +52,14 @@ class Patterns(Cursor):
             return rest[2:3] in ("-", "[")
         return rest.startswith(("--(", "-->"))
 
-    def _begins_predicate(self, place: int) -> bool:
+    def _begins_predicate(self, position: int) -> bool:
         """Returns whether `(WHERE x ...` begins a node without a name.
 
         It does not if an operator follows WHERE, which is then the name of a variable.
         """
-        following = place + 1
+        following = position + 1
         return (
-            self.uppers[place] == "WHERE"
+            self.uppers[position] == "WHERE"
             and following < len(self.kinds)
             and self.kinds[following] != OPERATOR
         )
@@ -135,8 +135,7 @@ class Patterns(Cursor):
     def _elements(self, path: ast.PathPattern) -> None:
         """Parses nodes, relationships and parenthesized paths into ``path``.
 
-        Where a parenthesized path has no node beside it, the parser adds a node without a name, so
-        that nodes and relationships alternate.
+        Anonymous nodes are added around a parenthesized path as needed, so that nodes and relationships alternate.
         """
         while True:
             if self.is_op("(") and (self.is_op("(", 1) or self.is_op("=", 2)):

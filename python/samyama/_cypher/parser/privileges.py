@@ -19,16 +19,16 @@ __all__ = ["Privileges"]
 
 #: The maximum number of words that name a privilege: EXECUTE BOOSTED USER DEFINED FUNCTIONS.
 WORDS_MAX = 5
-#: The lists of a command multiply. This bounds the number of their combinations, and the size of the names in these.
+#: A command expands to the cross product of its lists. These limit the number of rows and their total name length.
 COMBINATIONS_MAX = 10_000
 COMBINED_CHARACTERS_MAX = 4 << 20
-#: The kinds of elements, with the kinds of segments that each word means.
+#: The segment kinds for each element keyword.
 ELEMENTS = {
     "ELEMENT": ("NODE", "RELATIONSHIP"),
     "NODE": ("NODE",),
     "RELATIONSHIP": ("RELATIONSHIP",),
 }
-#: The resource of a privilege on a whole graph or on all data. That of the others is ``database``.
+#: The resource for privileges on a whole graph or on all data. The default is ``database``.
 RESOURCES = {"GRAPH": "graph", "DATA": "all_data"}
 #: The fields ``segment``, ``pattern`` and ``user`` of a row.
 Segment = tuple[str, str, ast.Expr | None]
@@ -106,7 +106,7 @@ class Privileges(Clauses):
         """Parses a privilege and its target, up to TO or FROM."""
         start = self.start()
         found = self._privilege()
-        argument_kind = found[0].takes
+        argument_kind = found[0].argument_kinds
         resource, parts = None, None
         segments: list[Segment] = [("database", "*", None)]
         if "properties" in argument_kind:
@@ -135,7 +135,7 @@ class Privileges(Clauses):
         ]
 
     def _privilege(self) -> list[Privilege]:
-        """Parses the words that name a privilege, and returns all that they can mean."""
+        """Parses a privilege's keywords and returns all candidates."""
         words: list[str] = []
         while len(words) < WORDS_MAX and self.kinds[self.at + len(words)] == NAME:
             words.append(self.uppers[self.at + len(words)])
@@ -214,10 +214,10 @@ class Privileges(Clauses):
 
     def _elements_of(self, privilege: Privilege) -> list[Segment]:
         """Parses ELEMENTS, NODES or RELATIONSHIPS with their names. The default is all elements."""
-        if "labels" in privilege.takes:
+        if "labels" in privilege.argument_kinds:
             return [("NODE", "*", None)]
         kinds, names = ELEMENTS["ELEMENT"], None
-        if "entities" in privilege.takes:
+        if "entities" in privilege.argument_kinds:
             word = self.uppers[self.at].removesuffix("S")
             if word == "FOR":
                 message = "Property-based privileges are not supported"

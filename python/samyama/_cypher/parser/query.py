@@ -57,7 +57,7 @@ class Parser(Commands):
         return ast.Statement(start, self.end(), mode, body, self.stripped, database, runtime)
 
     def _may_compare_literals_in_names(self) -> bool:
-        """Returns whether the values of stripped literals can decide if a column has the same name as something else.
+        """Returns whether column name comparisons can depend on the values of stripped literals.
 
         ``RETURN 1, 2`` is valid and ``RETURN 1, 1`` is not. For the parts of a UNION it is the other way round.
         """
@@ -127,14 +127,14 @@ class Parser(Commands):
         while self.accept_word("NEXT"):
             clauses.append(ast.Next(self.starts[self.at - 1], self.end()))
             clauses += self._as_clauses(self._union())
-        return _of_clauses(start, self.end(), clauses)
+        return _query_from_clauses(start, self.end(), clauses)
 
     def _as_clauses(self, query: ast.Query) -> list[ast.Clause]:
         """Returns the clauses of a query that is an operand of NEXT or follows THEN."""
         if (use := _first_use(query)) is not None:
             message = "USE is not supported with NEXT or in WHEN; write USE name { ... } around the whole query"
             self.fail(message, e.NOT_SUPPORTED, use.start)
-        return _unwrapped(query).clauses
+        return _unwrap(query).clauses
 
     def _union(self, use: ast.Use | None = None) -> ast.Query:
         """Parses the queries that UNION joins, which may be one, or a WHEN."""
@@ -175,14 +175,18 @@ class Parser(Commands):
             clauses = self._as_clauses(ast.Query(at, body.end, [body], []))
             test = ast.Comparison(at, at, [ast.Variable(at, at, name), number], ["="])
             chosen = ast.Projection(at, at, False, False, True, [], [], None, None, test)
-            branch = ast.Operand(at, body.end, _of_clauses(at, body.end, clauses), per_row=True)
+            branch = ast.Operand(
+                at, body.end, _query_from_clauses(at, body.end, clauses), per_row=True
+            )
             parts.append(ast.SingleQuery(at, body.end, [chosen, branch]))
         end, item = self.end(), ast.Item(start, start, choice, name, True)
         choose = ast.Projection(
             start, start, False, False, True, [item], [], None, None, None, True
         )
         branches = ast.Query(start, end, parts, [True] * (len(parts) - 1))
-        return _of_clauses(start, end, [choose, ast.Operand(start, end, branches, per_row=True)])
+        return _query_from_clauses(
+            start, end, [choose, ast.Operand(start, end, branches, per_row=True)]
+        )
 
     def _braces(self, use: ast.Use | None) -> ast.SingleQuery:
         start = self.start()
@@ -192,9 +196,9 @@ class Parser(Commands):
         self.leave()
         self.expect_op("}")
         if use is None:
-            return _unwrapped(inner)
+            return _unwrap(inner)
         if _first_use(inner) is None:
-            return ast.SingleQuery(start, self.end(), _unwrapped(inner).clauses, use)
+            return ast.SingleQuery(start, self.end(), _unwrap(inner).clauses, use)
         return ast.SingleQuery(start, self.end(), [ast.Operand(start, inner.end, inner)], use)
 
     def _single_query(self, use: ast.Use | None = None) -> ast.SingleQuery:
@@ -227,11 +231,11 @@ class Parser(Commands):
         return self.query()
 
 
-def _of_clauses(start: int, end: int, clauses: list[ast.Clause]) -> ast.Query:
+def _query_from_clauses(start: int, end: int, clauses: list[ast.Clause]) -> ast.Query:
     return ast.Query(start, end, [ast.SingleQuery(start, end, clauses)], [])
 
 
-def _unwrapped(query: ast.Query) -> ast.SingleQuery:
+def _unwrap(query: ast.Query) -> ast.SingleQuery:
     """Returns the only part of a query, or a part that has the whole UNION as its only clause."""
     if len(query.parts) == 1:
         return query.parts[0]
@@ -279,7 +283,7 @@ def parse(text: str, literals: Sequence[tuple[int, int]] = ()) -> ast.Statement:
     try:
         return with_deep_recursion(lambda: Parser(tokens, numbers).statement())
     except RecursionError:
-        # The caller's own calls count too, so Python's limit can be reached before the parser's.
+        # The caller's frames count too, so Python's limit can be reached before the parser's.
         raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None
 
 

@@ -1,4 +1,4 @@
-"""Parses types, and returns each in the one spelling that the engine reads, such as ``ZONED DATETIME`` or ``A | B``."""
+"""Parses types, and returns each in the engine's canonical spelling, such as ``ZONED DATETIME`` or ``A | B``."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ __all__ = ["Types"]
 
 #: The maximum length of a type name that the engine accepts.
 TYPE_LENGTH_MAX = 1_024
-#: The accepted spellings of types, with the spelling that the engine reads.
+#: Maps type synonyms to their canonical names.
 NAMES: dict[str, str] = {
     "TIMESTAMP WITHOUT TIMEZONE": "LOCAL DATETIME",
     "TIMESTAMP WITHOUT TIME ZONE": "LOCAL DATETIME",
@@ -82,7 +82,7 @@ class Types(Cursor):
             self.joining_bars.append(self.at)
             self.at += 1
             parts.append(self._alternative())
-        return self._short(" | ".join(parts))
+        return self._check_length(" | ".join(parts))
 
     def _alternative(self) -> str:
         if (self.is_word("LIST") or self.is_word("ARRAY")) and (
@@ -97,10 +97,10 @@ class Types(Cursor):
         if self.accept_word("VECTOR"):
             return self._postfix_list(self._vector() + self._not_null())
         for length in range(_LONGEST, 0, -1):
-            written = " ".join(self.uppers[self.at : self.at + length])
-            if all(self.is_name(ahead) for ahead in range(length)) and written in NAMES:
+            spelling = " ".join(self.uppers[self.at : self.at + length])
+            if all(self.is_name(ahead) for ahead in range(length)) and spelling in NAMES:
                 self.at += length
-                return self._postfix_list(NAMES[written] + self._not_null())
+                return self._postfix_list(NAMES[spelling] + self._not_null())
         hint = (
             did_you_mean(self.uppers[self.at], [name for name in NAMES if " " not in name])
             if self.is_name()
@@ -144,10 +144,10 @@ class Types(Cursor):
         """Parses the rest of ``INTEGER LIST`` or ``INTEGER ARRAY``."""
         while self.is_word("LIST") or self.is_word("ARRAY"):
             self.at += 1
-            name = self._short(f"LIST<{name}>{self._not_null()}")
+            name = self._check_length(f"LIST<{name}>{self._not_null()}")
         return name
 
-    def _short(self, text: str) -> str:
+    def _check_length(self, text: str) -> str:
         if len(text) > TYPE_LENGTH_MAX:
             self.fail(f"Invalid type: it is longer than {TYPE_LENGTH_MAX} characters")
         return text

@@ -20,7 +20,7 @@ class Access:
 
     #: The slots that it fills: a node, or a relationship with its two nodes.
     binds: set[int]
-    #: The estimated number of rows for each input row.
+    #: The estimated number of rows per input row.
     cost: float
     #: The predicates that are true for every row it returns, so that no filter is needed for them.
     covers: list[Predicate]

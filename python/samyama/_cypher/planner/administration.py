@@ -17,7 +17,7 @@ __all__ = ["plan_administration"]
 
 def plan_administration(context: Context, command: ast.Command) -> p.Operator:
     """Returns the operator of the command, and records the checks and actions that the session must perform."""
-    for words in _words(command):
+    for words in _command_keys(command):
         context.require(*COMMANDS[words])
     lowering, fields = Lowering(context, {}, Patterns), _fields(command)
     passwords = {key: fields[key] for key in ("old_password", "password") if key in fields}
@@ -37,7 +37,7 @@ def plan_administration(context: Context, command: ast.Command) -> p.Operator:
     # DropAccount of the kind `user` calls admin.DropUser.
     name = type(command).__name__.replace("Account", fields.pop("kind", "").title())
     values = [
-        p.Parameter(f"\0{key}") if key in passwords else _lowered(lowering, value)
+        p.Parameter(f"\0{key}") if key in passwords else _lower_field(lowering, value)
         for key, value in fields.items()
     ]
     return p.ProcedureCall(
@@ -49,8 +49,8 @@ def plan_administration(context: Context, command: ast.Command) -> p.Operator:
     )
 
 
-def _words(command: ast.Command) -> list[str]:
-    """Returns the words under which the table of requirements lists the command."""
+def _command_keys(command: ast.Command) -> list[str]:
+    """Returns the command's keys in the table of required privileges."""
     match command:
         case ast.DefineUser(mode="alter" | "alter_existing"):
             changes = {
@@ -104,15 +104,15 @@ def _fields(node: ast.Node) -> dict[str, Any]:
     return {name: value for name in names if (value := getattr(node, name)) is not None}
 
 
-def _lowered(lowering: Lowering, value: Any) -> p.Expression:
+def _lower_field(lowering: Lowering, value: Any) -> p.Expression:
     match value:
         case ast.Expr():
             return lowering.lower(value)
         case ast.Node():
             fields = _fields(value)
             return p.MapLiteral(
-                list(fields), [_lowered(lowering, item) for item in fields.values()]
+                list(fields), [_lower_field(lowering, item) for item in fields.values()]
             )
         case list():
-            return p.ListLiteral([_lowered(lowering, item) for item in value])
+            return p.ListLiteral([_lower_field(lowering, item) for item in value])
     return p.Literal(value)

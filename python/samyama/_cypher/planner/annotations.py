@@ -15,18 +15,22 @@ from samyama._cypher import plan as p
 from samyama._cypher.catalog import Catalog
 from samyama._cypher.explain import Names, details
 from samyama._cypher.planner.estimates import (
-    FILE_GUESS,
-    GROUPS_SHARE,
-    LIST_GUESS,
+    DEFAULT_FILE_ROWS,
+    DEFAULT_LIST_LENGTH,
+    GROUPS_PER_ROW,
+    default_selectivity,
     list_length,
     path_rows,
-    share_of,
 )
-from samyama._cypher.planner.rules.index_seek import BETWEEN_SHARE, PREFIX_SHARE, RANGE_SHARE
+from samyama._cypher.planner.rules.index_seek import (
+    BETWEEN_SELECTIVITY,
+    PREFIX_SELECTIVITY,
+    RANGE_SELECTIVITY,
+)
 
 __all__ = ["annotate"]
 
-#: The fields of each operator that hold further inputs beside ``input``.
+#: The fields of each operator that hold inputs other than ``input``.
 _SIDES: dict[type, tuple[str, ...]] = {
     kind: tuple(name for name in ("right", "body") if name in kind.__struct_fields__)
     for kind in p.Operator_.__subclasses__()
@@ -42,8 +46,8 @@ def annotate(
 ) -> Any:
     """Returns the operator with descriptions and estimates, also for all operators below it.
 
-    ``argument_rows`` is the number of rows that ``Argument`` returns, for all runs of this part of
-    the plan together. ``labels`` holds a label of each slot that has one. The caller leaves it out.
+    ``argument_rows`` is the number of rows that ``Argument`` returns, summed over all executions. ``labels`` maps slots
+    to labels, and is only passed in recursive calls.
     """
     if labels is None:
         labels = {}
@@ -102,7 +106,7 @@ def _relationships(types: list[str], catalog: Catalog) -> float:
 
 
 def _fan_out(walk: p.Expand | p.VarLengthExpand, catalog: Catalog, label: str | None) -> float:
-    """Returns the estimated number of rows for each input row of an expansion.
+    """Returns the estimated number of rows per input row of an expansion.
 
     ``label`` is a label of the node at which it begins.
     """
@@ -123,7 +127,7 @@ def _fan_out(walk: p.Expand | p.VarLengthExpand, catalog: Catalog, label: str | 
 
 
 def _seek_rows(seek: p.NodeIndexSeek | p.RelationshipIndexSeek, catalog: Catalog) -> float:
-    """Returns the estimated number of rows for each input row of an index seek."""
+    """Returns the estimated number of rows per input row of an index seek."""
     entity, name = (
         ("node", seek.label) if isinstance(seek, p.NodeIndexSeek) else ("relationship", seek.type)
     )
@@ -142,33 +146,35 @@ def _seek_rows(seek: p.NodeIndexSeek | p.RelationshipIndexSeek, catalog: Catalog
         return rows_per_key
     if seek.in_list is not None:
         return rows_per_key * list_length(seek.in_list)
-    share = PREFIX_SHARE if seek.prefix or seek.fragment or seek.area else RANGE_SHARE
+    selectivity = (
+        PREFIX_SELECTIVITY if seek.prefix or seek.fragment or seek.area else RANGE_SELECTIVITY
+    )
     if seek.lower is not None and seek.upper is not None:
-        share = BETWEEN_SHARE
-    return index.entries * share / (max(1, index.distinct) if seek.equal else 1)
+        selectivity = BETWEEN_SELECTIVITY
+    return index.entries * selectivity / (max(1, index.distinct) if seek.equal else 1)
 
 
-def _share(predicate: p.Expression, catalog: Catalog) -> float:
+def _selectivity(predicate: p.Expression, catalog: Catalog) -> float:
     """Returns the estimated selectivity of a predicate."""
     if isinstance(predicate, p.And):
-        share = 1.0
+        selectivity = 1.0
         for operand in predicate.operands:
-            share *= _share(operand, catalog)
-        return share
+            selectivity *= _selectivity(operand, catalog)
+        return selectivity
     if isinstance(predicate, p.HasLabels) and isinstance(predicate.labels, p.LabelName):
         return min(1.0, catalog.labels.get(predicate.labels.name, 0) / max(1, catalog.nodes))
-    return share_of(predicate)
+    return default_selectivity(predicate)
 
 
-def _at_most(count: p.Expression, rows: float) -> float:
-    """Limits a number of rows by the LIMIT in the plan, or by ten if the plan cache stripped the number."""
+def _cap_rows(count: p.Expression, rows: float) -> float:
+    """Caps a row estimate at the LIMIT, or at ten if the plan cache stripped the literal."""
     if isinstance(count, p.Literal) and isinstance(count.value, int):
         return min(rows, float(count.value))
-    return min(rows, LIST_GUESS)
+    return min(rows, DEFAULT_LIST_LENGTH)
 
 
 def _rows_sorted(operator: p.Sort, before: float, _: float, __: Catalog) -> float:
-    return before if operator.limit is None else _at_most(operator.limit, before)
+    return before if operator.limit is None else _cap_rows(operator.limit, before)
 
 
 def _rows_scanned(operator: p.RelationshipScan, before: float, _: float, catalog: Catalog) -> float:
@@ -176,24 +182,25 @@ def _rows_scanned(operator: p.RelationshipScan, before: float, _: float, catalog
     return before * _relationships(operator.types, catalog) * both
 
 
-#: Estimates the rows of an operator. The arguments are the operator, the rows of its input, the
-#: rows of its right side for all input rows together, and the catalog. Operators that are missing
-#: here return one row for each input row.
+#: Row estimators, called with the operator, its input rows, the total rows of its right side, and the catalog. Other
+#: operators return one row per input row.
 _ROWS: dict[type, Callable[[Any, float, float, Catalog], float]] = {
     p.AllNodesScan: lambda _, before, __, catalog: before * catalog.nodes,
     p.NodeByLabelScan: lambda o, before, _, catalog: before * catalog.labels.get(o.label, 0),
     p.NodeIndexSeek: lambda o, before, _, catalog: before * _seek_rows(o, catalog),
     p.RelationshipIndexSeek: lambda o, before, _, catalog: before * _seek_rows(o, catalog),
     p.RelationshipScan: _rows_scanned,
-    p.Filter: lambda o, before, _, catalog: before * _share(o.predicate, catalog),
-    p.Aggregation: lambda o, before, *_: max(1.0, before * GROUPS_SHARE) if o.keys else 1.0,
-    p.Distinct: lambda _, before, *__: before * GROUPS_SHARE,
+    p.Filter: lambda o, before, _, catalog: before * _selectivity(o.predicate, catalog),
+    p.Aggregation: lambda o, before, *_: max(1.0, before * GROUPS_PER_ROW) if o.keys else 1.0,
+    p.Distinct: lambda _, before, *__: before * GROUPS_PER_ROW,
     p.Sort: _rows_sorted,
-    p.Limit: lambda o, before, *_: _at_most(o.count, before),
+    p.Limit: lambda o, before, *_: _cap_rows(o.count, before),
     p.Unwind: lambda o, before, *_: before * list_length(o.list),
-    p.LoadCsv: lambda _, before, *__: before * FILE_GUESS,
-    p.RunOnGraph: lambda _, before, *__: before * LIST_GUESS,
-    p.ProcedureCall: lambda o, before, *_: before if o.is_function else before * LIST_GUESS,
+    p.LoadCsv: lambda _, before, *__: before * DEFAULT_FILE_ROWS,
+    p.RunOnGraph: lambda _, before, *__: before * DEFAULT_LIST_LENGTH,
+    p.ProcedureCall: lambda o, before, *_: (
+        before if o.is_function else before * DEFAULT_LIST_LENGTH
+    ),
     p.HashJoin: lambda _, before, right, __: max(before, right),
     p.CartesianProduct: lambda _, before, right, __: before * right,
     p.OptionalApply: lambda _, before, right, __: max(before, right),

@@ -4,8 +4,8 @@ The clauses before such a CALL become the outer plan of a stage, whose rows are 
 gets one batch, runs the subquery for each of its rows, and is one transaction. The clauses after the last CALL become
 the root of the statement's plan. It gets the rows of all batches.
 
-Other clauses that write are a stage without an inner plan, and one transaction. So is the call of a procedure that
-commits transactions by itself.
+Other write clauses form a single-transaction stage without an inner plan. A call to a procedure that commits its own
+transactions also has no inner plan.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from samyama._cypher.planner.graphs import writes
 from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.query import Part
-from samyama._cypher.planner.rules import improved
+from samyama._cypher.planner.rules import optimize
 from samyama._cypher.semantic.signatures import CSV_POSITION
 from samyama._cypher.tree import walk
 
@@ -38,7 +38,7 @@ _ROW = "\0row"
 
 
 def is_batched(context: Context, query: ast.Query) -> bool:
-    """Returns whether a query is several transactions."""
+    """Returns whether a query runs in multiple transactions."""
     clauses = query.parts[0].clauses
     return len(query.parts) == 1 and (
         _commits(context, clauses[0]) or any(map(_has_batches, clauses))
@@ -70,9 +70,9 @@ def plan_batches(
                 return stages.root([(name, 0, None) for name in yielded])
         elif isinstance(clause, ast.CallSubquery) and clause.in_transactions:
             if stages.writes(pending):
-                stages.add_whole(pending, _used(clauses[at:]))
+                stages.add_single_transaction(pending, _used_variables(clauses[at:]))
                 pending = []
-            stages.add_batches(pending, clause, _used(clauses[at:]))
+            stages.add_batches(pending, clause, _used_variables(clauses[at:]))
             pending = []
         else:
             pending.append(clause)
@@ -80,7 +80,7 @@ def plan_batches(
         return stages.root(stages.add_last(pending))
     if all(isinstance(clause, ast.Finish) for clause in pending):
         return stages.root([])
-    part = _over_rows(context, stages.names or [])
+    part = _unwind_rows(context, stages.names or [])
     # As after any write, a LIMIT does not skip rows.
     context.writes = True
     part.run(pending)
@@ -97,7 +97,7 @@ class _Stages:
     def writes(self, clauses: list[ast.Clause]) -> bool:
         return writes(self.context, ast.SingleQuery(0, 0, clauses))
 
-    def _planned(
+    def _plan_clauses(
         self, clauses: list[ast.Clause], committing_call: ast.ProcedureCall | None = None
     ) -> Part:
         if len(self.found) >= STAGES_MAX:
@@ -105,18 +105,18 @@ class _Stages:
                 f"More than {STAGES_MAX} CALL {{ }} IN TRANSACTIONS in a query are not supported"
             )
             self.context.not_supported(ast.Node(0, 0), message)
-        stage_context = _separate(self.context)
+        stage_context = _stage_context(self.context)
         stage_context.committing_call = committing_call
         part = (
             Part(stage_context, p.Argument(), {}, top=True)
             if self.names is None
-            else _over_rows(stage_context, self.names)
+            else _unwind_rows(stage_context, self.names)
         )
         part.run(clauses)
         return part
 
     def _plan_returning(self, part: Part, used: set[str]) -> p.Plan:
-        """Returns the plan that returns those of its variables that are used later."""
+        """Returns a plan that outputs the variables needed later."""
         if not (names := sorted(used & set(part.names))):
             # A row needs at least one column, so that it can be passed on.
             names, slot = [_ROW], part.context.new_slot()
@@ -131,16 +131,16 @@ class _Stages:
     def _add_unbatched(self, plan: p.Plan) -> None:
         self.found.append(p.Batched(plan, None, p.Literal(1), "fail", status=False))
 
-    def add_whole(self, clauses: list[ast.Clause], used: set[str]) -> None:
-        self._add_unbatched(self._plan_returning(self._planned(clauses), used))
+    def add_single_transaction(self, clauses: list[ast.Clause], used: set[str]) -> None:
+        self._add_unbatched(self._plan_returning(self._plan_clauses(clauses), used))
 
     def add_committing_call(self, call: ast.ProcedureCall, yielded: set[str]) -> None:
-        """Adds the call, and then its WHERE, which has to see what the call has committed."""
+        """Adds the call, and then its WHERE, which must see what the call has committed."""
         bare = replace(call, where=None, optional=False)
-        self._add_unbatched(self._plan_returning(self._planned([bare], bare), yielded))
+        self._add_unbatched(self._plan_returning(self._plan_clauses([bare], bare), yielded))
         if call.where is None and not call.optional:
             return
-        part = self._planned([])
+        part = self._plan_clauses([])
         if call.where is not None:
             predicate = Lowering(part.context, part.names, Patterns).lower(call.where)
             part.source = p.Filter(input=part.source, predicate=predicate)
@@ -151,7 +151,7 @@ class _Stages:
 
     def add_batches(self, before: list[ast.Clause], call: ast.CallSubquery, used: set[str]) -> None:
         assert call.batches is not None, "checked by the caller"
-        outer = self._plan_returning(self._planned(before), used)
+        outer = self._plan_returning(self._plan_clauses(before), used)
         inner, names = _inner(self.context, self.names or [], call)
         status, rows = call.batches.report, _rows(self.context, call.batches)
         self.names = names if status is None else [*names, status]
@@ -162,8 +162,8 @@ class _Stages:
         )
 
     def add_last(self, clauses: list[ast.Clause]) -> list[Column]:
-        """Adds the clauses with which the statement ends, and returns its columns."""
-        part = self._planned(clauses)
+        """Adds the statement's final clauses and returns its columns."""
+        part = self._plan_clauses(clauses)
         columns = part.columns if isinstance(clauses[-1], ast.Projection) else []
         self._add_unbatched(_plan(part.context, part.source, columns, "rw" if columns else "w"))
         self.names = [name for name, _, _ in columns]
@@ -174,7 +174,7 @@ class _Stages:
         if not columns:
             slot = self.context.new_slot()
             return p.Unwind(input=p.Argument(), slot=slot, list=p.ListLiteral([])), [], self.found
-        part = _over_rows(self.context, self.names or [])
+        part = _unwind_rows(self.context, self.names or [])
         return (
             part.source,
             [(name, part.names[name], item) for name, _, item in columns],
@@ -182,7 +182,7 @@ class _Stages:
         )
 
 
-def _used(clauses: list[ast.Clause]) -> set[str]:
+def _used_variables(clauses: list[ast.Clause]) -> set[str]:
     """Returns the names of all variables in these clauses."""
     found: set[str] = set()
     for clause in clauses:
@@ -198,7 +198,7 @@ def _used(clauses: list[ast.Clause]) -> set[str]:
     return found
 
 
-def _separate(context: Context) -> Context:
+def _stage_context(context: Context) -> Context:
     """Returns a context with its own slots. It shares parameters, warnings and requirements with the statement."""
     other = Context(
         context.text,
@@ -215,8 +215,8 @@ def _separate(context: Context) -> Context:
 
 def _inner(context: Context, names: list[str], call: ast.CallSubquery) -> tuple[p.Plan, list[str]]:
     """Returns the plan that runs the subquery for one batch, and the names of its columns."""
-    stage_context = _separate(context)
-    part = _over_rows(stage_context, names)
+    stage_context = _stage_context(context)
+    part = _unwind_rows(stage_context, names)
     part.batch = True
     part.call_subquery(call)
     all_names = [*names, *(name for name in part.names if name not in names)]
@@ -224,7 +224,7 @@ def _inner(context: Context, names: list[str], call: ast.CallSubquery) -> tuple[
     return _plan(stage_context, part.source, columns, "rw"), all_names
 
 
-def _over_rows(context: Context, names: list[str]) -> Part:
+def _unwind_rows(context: Context, names: list[str]) -> Part:
     """Returns a part of a query whose variables come from the parameter, in the order of ``names``."""
     row = context.new_slot()
     bound: Names = {name: context.new_slot() for name in names}
@@ -239,7 +239,7 @@ def _over_rows(context: Context, names: list[str]) -> Part:
 
 
 def _plan(context: Context, source: p.Operator, columns: list[Column], kind: str) -> p.Plan:
-    root = improved(context, source, [slot for _, slot, _ in columns])
+    root = optimize(context, source, [slot for _, slot, _ in columns])
     return p.Plan(
         version=p.IR_VERSION,
         kind=kind,  # type: ignore[arg-type]

@@ -1,4 +1,4 @@
-"""What all modules of the planner share during one compilation: text, catalog, slots, parameters and warnings."""
+"""Planner state for one compilation: text, catalog, slots, parameters and warnings."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from samyama._cypher.catalog import Catalog
 from samyama._cypher.errors import CypherError
 from samyama._cypher.procedures import Registry
 from samyama._cypher.semantic import Analysis
-from samyama._cypher.semantic.scope import shown
+from samyama._cypher.semantic.scope import display_name
 
 __all__ = ["Context", "Names"]
 
@@ -48,21 +48,21 @@ class Context:
         self.variables: set[str] = set()
         self.parameters: list[str] = []
         self.writes = False
-        #: The number of calls that were replaced by the body of their function.
+        #: The number of inlined function calls.
         self.expanded_calls = 0
-        #: A pattern has a relationship of variable length or a quantifier.
+        #: A pattern has a variable-length relationship or a quantifier.
         self.has_long_paths = False
         #: Some clause writes, perhaps one that is not planned yet. It is only set on a composite database.
         self.statement_writes = False
-        #: The statement calls a function that gives a new value for every row, such as rand().
+        #: The statement calls a volatile function, such as rand().
         self.has_volatile_call = False
         #: The statement reads a file or calls a procedure, so it must not read ahead or run twice.
-        self.calls_out = False
+        self.has_external_call = False
         self.calls_user_function = False
         self.notifications: list[p.Notification] = []
-        #: What a user must be allowed to do; see ``Plan.requires``.
+        #: The required privileges; see ``Plan.requires``.
         self.requires: list[tuple[str, str]] = []
-        #: The one call that may commit transactions of its own.
+        #: The one call that may commit its own transactions.
         self.committing_call: ast.ProcedureCall | None = None
         #: See ``Plan.reads_system`` and ``Plan.administration``.
         self.reads_system = False
@@ -72,7 +72,7 @@ class Context:
     def require(self, *actions: str, name: str = "") -> None:
         """Records that a user needs the privileges for these actions.
 
-        ``name`` is the procedure or function that is called, if the actions are about one.
+        ``name`` is the procedure or function that they apply to, if any.
         """
         found = [(action, name) for action in actions]
         self.requires += [requirement for requirement in found if requirement not in self.requires]
@@ -85,7 +85,7 @@ class Context:
         """Records the names of slots. A slot keeps its first name if a variable is passed on under another one."""
         self.variables.update(names)
         for name, slot in names.items():
-            self.slot_names.setdefault(slot, shown(name))
+            self.slot_names.setdefault(slot, display_name(name))
 
     def notify(
         self,
@@ -101,8 +101,7 @@ class Context:
     ) -> None:
         """Adds a warning that is sent with every result of the plan.
 
-        ``unknown`` is the kind and the name if the warning holds only as long as the graph does not
-        have this name.
+        If ``unknown`` (a kind and a name) is set, the warning applies only while the graph lacks that name.
         """
         if self.has_max_notifications:
             return

@@ -16,9 +16,9 @@ from samyama._cypher.planner.access import Access
 from samyama._cypher.planner.query_graph import QueryGraph, Relationship
 
 __all__ = [
-    "FILE_GUESS",
-    "GROUPS_SHARE",
-    "LIST_GUESS",
+    "DEFAULT_FILE_ROWS",
+    "GROUPS_PER_ROW",
+    "DEFAULT_LIST_LENGTH",
     "Estimates",
     "label_of",
     "list_length",
@@ -26,11 +26,11 @@ __all__ = [
 ]
 
 #: The default selectivity of an equality, and of any other predicate.
-EQUAL_SHARE, OTHER_SHARE = 0.1, 0.5
+EQUALITY_SELECTIVITY, DEFAULT_SELECTIVITY = 0.1, 0.5
 #: The assumed length of an unbounded path.
-LENGTH_GUESS = 5
+DEFAULT_PATH_LENGTH = 5
 #: Default estimates: the length of a list or procedure result, the lines in a file, and the groups per input row.
-LIST_GUESS, FILE_GUESS, GROUPS_SHARE = 10.0, 1_000.0, 0.3
+DEFAULT_LIST_LENGTH, DEFAULT_FILE_ROWS, GROUPS_PER_ROW = 10.0, 1_000.0, 0.3
 
 
 def label_of(expression: p.Expression, slot: int) -> str | None:
@@ -52,9 +52,8 @@ class Estimates:
         #: The rarest label of each node, by slot.
         self.labels: dict[int, str] = {}
         #: The combined selectivity of the other predicates, by slot.
-        self.shares: dict[int, float] = {}
-        #: Results of ``expand_direction``: the cost of a relationship, by its slot and by whether
-        #: it is followed from its left end.
+        self.selectivities: dict[int, float] = {}
+        #: Costs cached by ``expand_direction``, keyed by relationship slot and whether it is expanded from the left.
         self.costs: dict[tuple[int, bool], float] = {}
         single = [(min(q.needs), q.expression) for q in graph.predicates if len(q.needs) == 1]
         for slot, expression in single:
@@ -64,7 +63,9 @@ class Estimates:
             self._infer_labels(graph.relationships)
         for slot, expression in single:
             if label_of(expression, slot) is None:
-                self.shares[slot] = self.shares.get(slot, 1.0) * self._share(slot, expression)
+                self.selectivities[slot] = self.selectivities.get(slot, 1.0) * self._selectivity(
+                    slot, expression
+                )
 
     def _record_label(self, slot: int, label: str) -> None:
         """Keeps the rarest label of a node, because it gives the best estimate."""
@@ -80,10 +81,10 @@ class Estimates:
                 continue
             for end in {rel.left, rel.right} - labelled:
                 for label in self.catalog.patterns:
-                    if self._share_of_ends(rel, end, label) == 1.0:
+                    if self._label_fraction(rel, end, label) == 1.0:
                         self._record_label(end, label)
 
-    def _share(self, slot: int, expression: p.Expression) -> float:
+    def _selectivity(self, slot: int, expression: p.Expression) -> float:
         """Returns a predicate's selectivity. For an equality, index statistics are used if available."""
         if isinstance(expression, p.Comparison) and expression.operators == ["="]:
             for index in self.catalog.indexes:
@@ -96,10 +97,10 @@ class Estimates:
                     and p.Property(p.Slot(slot), index.keys[0]) in expression.operands
                 ):
                     return 1 / index.distinct
-        return share_of(expression)
+        return default_selectivity(expression)
 
     def fan_out(self, relationship: Relationship, start: int) -> float:
-        """Returns the rows for each node in ``start``, before the predicates on the other end."""
+        """Returns the rows per node in ``start``, before the predicates on the other end."""
         is_left = start == relationship.left
         degree = self._degree(relationship, self.labels.get(start), is_left)
         if relationship.length is None:
@@ -120,10 +121,9 @@ class Estimates:
     def _intermediate_fan_out(self, relationship: Relationship, is_left: bool) -> float:
         """Returns the estimated fan-out at the intermediate nodes of a path.
 
-        Nodes in the middle of a path can have other labels than those at its ends. In a tree of
-        comments below articles, for example, only the first step is as wide as articles have
-        comments. So the degrees of all known labels are taken, weighted by how often a
-        relationship ends at them.
+        Intermediate nodes can have different labels from the endpoints. In a tree of comments under articles, for
+        example, only the first hop has an article's degree. So the degrees of all known labels are averaged, weighted
+        by how often a relationship ends at each.
         """
         types = relationship.types or ("",)
         total = self._total(relationship.types) * (2 if relationship.direction == "both" else 1)
@@ -153,53 +153,55 @@ class Estimates:
             return out + into
         return out if (relationship.direction == "out") == is_left else into
 
-    def share_at(self, relationship: Relationship, end: int) -> float:
+    def step_selectivity(self, relationship: Relationship, end: int) -> float:
         """Returns the fraction of a step's rows that satisfy the predicates on the relationship and its end node."""
-        share = self.shares.get(end, 1.0) * self.shares.get(relationship.slot, 1.0)
+        selectivity = self.selectivities.get(end, 1.0) * self.selectivities.get(
+            relationship.slot, 1.0
+        )
         label = self.labels.get(end)
         if label is None:
-            return share
+            return selectivity
         if label in self.catalog.patterns:
-            ends = self._share_of_ends(relationship, end, label)
+            ends = self._label_fraction(relationship, end, label)
             if relationship.length is None or ends == 1.0:
-                return share * ends
-        return share * self.catalog.labels.get(label, 0) / max(1, self.catalog.nodes)
+                return selectivity * ends
+        return selectivity * self.catalog.labels.get(label, 0) / max(1, self.catalog.nodes)
 
-    def _share_of_ends(self, relationship: Relationship, end: int, label: str) -> float:
+    def _label_fraction(self, relationship: Relationship, end: int, label: str) -> float:
         """Returns the fraction of all such relationships that have the label at this end."""
         total = self._total(relationship.types) * (2 if relationship.direction == "both" else 1)
         is_left, types = end == relationship.left, relationship.types or ("",)
         ends = sum(self._sides(label, name, relationship, is_left) for name in types)
         return min(1.0, ends / max(1, total))
 
-    def share_between(self, relationship: Relationship) -> float:
+    def into_selectivity(self, relationship: Relationship) -> float:
         """Returns the fraction of rows whose two bound nodes have the relationship."""
         ends = self.catalog.labels.get(self.labels.get(relationship.right, ""), self.catalog.nodes)
         return min(1.0, self.fan_out(relationship, relationship.left) / max(1, ends))
 
-    def share_of_rest(self, access: Access) -> float:
+    def residual_selectivity(self, access: Access) -> float:
         """Returns the fraction of an access's rows that satisfy the predicates it does not cover."""
-        share = 1.0
+        selectivity = 1.0
         covered = [q.expression for q in access.covers]
         for slot in access.binds:
             label = self.labels.get(slot)
             if access.relationship is not None and label in self.catalog.patterns:
-                share *= self._share_of_ends(access.relationship, slot, label)
+                selectivity *= self._label_fraction(access.relationship, slot, label)
             elif label is not None and not any(label_of(q, slot) for q in covered):
-                share *= self.catalog.labels.get(label, 0) / max(1, self.catalog.nodes)
-            share *= self.shares.get(slot, 1.0)
+                selectivity *= self.catalog.labels.get(label, 0) / max(1, self.catalog.nodes)
+            selectivity *= self.selectivities.get(slot, 1.0)
             for predicate in access.covers:
                 if predicate.needs == {slot} and label_of(predicate.expression, slot) is None:
-                    share /= self._share(slot, predicate.expression)
-        return min(1.0, share)
+                    selectivity /= self._selectivity(slot, predicate.expression)
+        return min(1.0, selectivity)
 
 
 def path_rows(low: int, high: int | None, degree: float, onward: float) -> float:
     """Returns the estimated number of paths of ``low`` to ``high`` relationships from one node.
 
-    ``degree`` is the number of relationships at this node, and ``onward`` that at the others.
+    ``degree`` is the start node's degree, and ``onward`` the degree of subsequent nodes.
     """
-    longest = LENGTH_GUESS if high is None else min(high, LENGTH_GUESS)
+    longest = DEFAULT_PATH_LENGTH if high is None else min(high, DEFAULT_PATH_LENGTH)
     if high is None or low <= high:
         longest = max(low, longest)
     # Longer paths would change no decision, and their number would overflow.
@@ -210,11 +212,15 @@ def path_rows(low: int, high: int | None, degree: float, onward: float) -> float
 
 def list_length(expression: p.Expression) -> float:
     """Returns the number of elements of a list, which is known only if it is a literal."""
-    return float(len(expression.items)) if isinstance(expression, p.ListLiteral) else LIST_GUESS
+    return (
+        float(len(expression.items))
+        if isinstance(expression, p.ListLiteral)
+        else DEFAULT_LIST_LENGTH
+    )
 
 
-def share_of(expression: p.Expression) -> float:
+def default_selectivity(expression: p.Expression) -> float:
     """Returns the default selectivity of a predicate."""
     if isinstance(expression, p.Comparison) and expression.operators == ["="]:
-        return EQUAL_SHARE
-    return OTHER_SHARE
+        return EQUALITY_SELECTIVITY
+    return DEFAULT_SELECTIVITY

@@ -1,4 +1,4 @@
-"""Translates expressions of the syntax tree into expressions of the plan."""
+"""Lowers syntax tree expressions to plan expressions."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from samyama._cypher.parser.expressions import PROCEDURE_ARGUMENT
 from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.rules import partial_list, rewrite_subplan
 from samyama._cypher.planner.slots import FIRST_COLUMN_PROCEDURE, slots_read
-from samyama._cypher.privileges import OWN_FUNCTIONS
+from samyama._cypher.privileges import EXTENSION_PREFIXES
 from samyama._cypher.semantic.aggregation import is_aggregate
 from samyama._cypher.semantic.signatures import (
     BY_NAME,
@@ -30,7 +30,7 @@ from samyama._cypher.tree import signature, walk
 if TYPE_CHECKING:
     from samyama._cypher.planner.patterns import Patterns
 
-__all__ = ["Lowering", "filtered", "holds_subplan", "slots_of"]
+__all__ = ["Lowering", "add_filters", "has_subplan", "slots_of"]
 
 BINARY = {
     "+": "add",
@@ -47,9 +47,9 @@ BINARY = {
     "=~": "regex",
 }
 UNARY = {"NOT": "not", "-": "neg", "+": "pos", "IS NULL": "is_null", "IS NOT NULL": "is_not_null"}
-#: In the body of a function, this returns the first column of a query whose text is a value.
+#: In a function body, returns the first column of a dynamic query.
 FIRST_COLUMN = "first column"
-#: A call of a function with a body takes up to a hundred times as much memory as its text.
+#: An inlined call takes up to a hundred times as much memory as its text.
 EXPANDED_CALLS_MAX = 2_000
 
 #: More adjacent predicates than this become a single filter, because each filter is one more
@@ -57,8 +57,8 @@ EXPANDED_CALLS_MAX = 2_000
 FILTERS_MAX = 16
 
 
-def filtered(source: p.Operator, predicates: Sequence[p.Expression]) -> p.Operator:
-    """Adds filters, so that only rows remain for which all predicates are true."""
+def add_filters(source: p.Operator, predicates: Sequence[p.Expression]) -> p.Operator:
+    """Adds filters for the predicates."""
     if len(predicates) > FILTERS_MAX:
         return p.Filter(input=source, predicate=p.And(list(predicates)))
     for predicate in predicates:
@@ -67,7 +67,7 @@ def filtered(source: p.Operator, predicates: Sequence[p.Expression]) -> p.Operat
 
 
 def slots_of(expression: Any) -> set[int]:
-    """Returns every slot that an expression of the plan reads, and those of variables inside it."""
+    """Returns every slot that a plan expression reads, including its local variables."""
     found: set[int] = set()
     stack: list[Any] = [expression]
     while stack:
@@ -87,14 +87,14 @@ def slots_of(expression: Any) -> set[int]:
     return found
 
 
-def holds_subplan(expression: Any) -> bool:
+def has_subplan(expression: Any) -> bool:
     """Returns whether an expression contains a plan, which can read parts of the graph that no variable holds."""
     if isinstance(expression, p.Subplan):
         return True
     if isinstance(expression, list):
-        return any(map(holds_subplan, expression))
+        return any(map(has_subplan, expression))
     names = getattr(expression, "__struct_fields__", ())
-    return any(holds_subplan(getattr(expression, name)) for name in names)
+    return any(has_subplan(getattr(expression, name)) for name in names)
 
 
 class Lowering:
@@ -114,11 +114,11 @@ class Lowering:
     ) -> None:
         self.context, self.names, self.patterns = context, names, patterns
         self.replace, self.aggregate = replace or {}, aggregate
-        #: Whether it translates the body of a function, for whose calls the user needs no privileges.
+        #: Whether this is a function body, in which calls need no privileges.
         self.is_body = False
 
     def inner(self, names: Names) -> Lowering:
-        """Returns a translator that knows further variables."""
+        """Returns a translator with additional variables in scope."""
         inner = Lowering(
             self.context, self.names | names, self.patterns, self.replace, self.aggregate
         )
@@ -158,15 +158,15 @@ class Lowering:
         return p.Property(self.lower(node.entity), node.key)
 
     def _index(self, node: ast.Index) -> p.Expression:
-        return self._of_list(p.Index(self.lower(node.container), self.lower(node.index)))
+        return self._optimize_list(p.Index(self.lower(node.container), self.lower(node.index)))
 
     def _slice(self, node: ast.Slice) -> p.Expression:
-        return self._of_list(
+        return self._optimize_list(
             p.Slice(self.lower(node.list), self.optional(node.first), self.optional(node.last))
         )
 
-    def _of_list(self, expression: p.Expression) -> p.Expression:
-        """Returns an expression that may use only a part of a list, without the work for the rest."""
+    def _optimize_list(self, expression: p.Expression) -> p.Expression:
+        """Avoids building a whole list if the expression uses only part of it."""
         is_off = "partial_list" in self.context.without
         return expression if is_off else partial_list.apply(expression) or expression
 
@@ -233,12 +233,12 @@ class Lowering:
         name = node.name.lower()
         if declared := self.context.registry.functions.get(name):
             return self._user_function(node, function_of(declared))
-        if name.startswith(OWN_FUNCTIONS) and not self.is_body:
+        if name.startswith(EXTENSION_PREFIXES) and not self.is_body:
             self.context.require("execute_function", name=BY_NAME[name].name)
         if name in VOLATILE_FUNCTIONS:
             self.context.has_volatile_call = True
         if name in DEFINED:
-            return self._expanded(node, DEFINED[name])
+            return self._inline_call(node, DEFINED[name])
         if is_aggregate(node):
             assert self.aggregate is not None, "semantic analysis allows aggregates only here"
             return self.aggregate(node)
@@ -248,9 +248,9 @@ class Lowering:
             return p.Slot(self.names[variable]) if variable in self.names else p.Literal(None)
         if name == "exists":
             return p.Unary("is_not_null", self.lower(node.arguments[0]))
-        return self._of_list(p.Function(name, self.all(node.arguments)))
+        return self._optimize_list(p.Function(name, self.all(node.arguments)))
 
-    def _expanded(self, node: ast.Call, function: Function) -> p.Expression:
+    def _inline_call(self, node: ast.Call, function: Function) -> p.Expression:
         """Returns a function's body. Each argument is computed and checked once: ``[x IN [argument] | body][0]``."""
         self.context.expanded_calls += 1
         if self.context.expanded_calls > EXPANDED_CALLS_MAX:
@@ -266,12 +266,13 @@ class Lowering:
         else:
             pairs = zip(function.arguments, self.all(call_arguments), strict=True)
             values = {
-                argument.name: _checked(value, argument, function) for argument, value in pairs
+                argument.name: _with_type_check(value, argument, function)
+                for argument, value in pairs
             }
         slots = {name: self.context.new_slot() for name in values}
         inner = Lowering(self.context, slots, self.patterns)
         inner.is_body = True
-        body = inner.lower(_parsed(function.body))
+        body = inner.lower(_parse_body(function.body))
         for name, value in reversed(values.items()):
             body = p.Index(
                 p.ListComprehension(slots[name], p.ListLiteral([value]), None, body), p.Literal(0)
@@ -282,10 +283,10 @@ class Lowering:
         """Returns a call for one row. The rule ``batch_functions`` finds it by this form."""
         context = self.context
         context.require("execute_function", name=function.name)
-        context.calls_out = context.calls_user_function = True
+        context.has_external_call = context.calls_user_function = True
         pairs = zip(function.arguments, self.all(_with_defaults(node, function)), strict=True)
         arguments, slot = (
-            [_checked(value, argument, function) for argument, value in pairs],
+            [_with_type_check(value, argument, function) for argument, value in pairs],
             context.new_slot(),
         )
         call = p.ProcedureCall(
@@ -294,7 +295,7 @@ class Lowering:
         return p.Index(p.Subplan("collect", call, slot), p.Literal(0))
 
     def _first_column(self, node: ast.Call) -> p.Expression:
-        slot, self.context.calls_out = self.context.new_slot(), True
+        slot, self.context.has_external_call = self.context.new_slot(), True
         call = p.ProcedureCall(
             input=p.Argument(),
             name=FIRST_COLUMN_PROCEDURE,
@@ -367,19 +368,19 @@ class Lowering:
 
 
 @cache
-def _parsed(text: str) -> ast.Expr:
+def _parse_body(text: str) -> ast.Expr:
     return parse_expression(text)
 
 
 def _with_defaults(node: ast.Call, function: Function) -> list[ast.Expr]:
     omitted = function.arguments[len(node.arguments) :]
-    return [*node.arguments, *(_parsed(argument.default or "") for argument in omitted)]
+    return [*node.arguments, *(_parse_body(argument.default or "") for argument in omitted)]
 
 
-def _checked(value: p.Expression, argument: Argument, function: Function) -> p.Expression:
-    if argument.wanted == ANY:
+def _with_type_check(value: p.Expression, argument: Argument, function: Function) -> p.Expression:
+    if argument.expected_type == ANY:
         return value
-    words = [argument.wanted.written, function.name, argument.name]
+    words = [argument.expected_type.written, function.name, argument.name]
     return p.Function(PROCEDURE_ARGUMENT, [value, *map(p.Literal, words)])
 
 

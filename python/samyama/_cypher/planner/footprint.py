@@ -17,7 +17,7 @@ __all__ = ["Footprint", "conflict", "names_read", "own_footprint"]
 
 #: A set of names, or None for any name.
 Names = set[str] | None
-#: What functions read, by name: those that users call, and those that only the planner writes.
+#: What each function reads, including planner-internal functions.
 _FUNCTIONS = READS | {
     p.MAP_PROJECTION: frozenset([Reads.PROPERTIES]),
     p.RELATIONSHIPS_BY_ID: frozenset([Reads.RELATIONSHIPS]),
@@ -60,7 +60,7 @@ def _overlap(first: Names, other: Names) -> bool:
 class Footprint:
     """What one or several operators read and write."""
 
-    #: The labels by which nodes are searched for.
+    #: The labels that are scanned.
     scanned: Names = field(default_factory=set)
     #: The labels that are tested.
     tested: Names = field(default_factory=set)
@@ -102,8 +102,8 @@ class Footprint:
 def conflict(first: Footprint, other: Footprint) -> bool:
     """Returns whether the result can depend on how the rows of the two sides are interleaved.
 
-    If so, all rows must pass one side before the other begins. Two clauses that create do not conflict, nor does one
-    that creates with one that sets properties. What is created is new for every row, so no other row can see it.
+    If so, one side must process all rows before the other starts. A create conflicts with neither another create nor a
+    property update: each row creates its own entities, which no other row can see.
     """
     if (first.everything and _touches(other)) or (other.everything and _touches(first)):
         return True

@@ -19,7 +19,7 @@ from samyama._cypher.planner.procedures import is_write as is_write_call
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.slots import is_volatile_call
 from samyama._cypher.semantic.queries import WRITES
-from samyama._cypher.semantic.scope import shown
+from samyama._cypher.semantic.scope import display_name
 from samyama._cypher.tree import walk
 
 __all__ = ["plan_on_graph", "writes"]
@@ -40,11 +40,11 @@ def plan_on_graph(
     part: ast.SingleQuery,
     *,
     top: bool,
-    may_ask_early: bool = False,
+    may_prefetch: bool = False,
 ) -> tuple[p.Operator, list[Column]]:
     """Plans a query after USE, which runs once for each row of ``source``. Returns the operator and the columns.
 
-    ``top`` means that the query is the whole statement, or a part of its UNION. ``may_ask_early`` means that no write
+    ``top`` means that the query is the whole statement, or a part of its UNION. ``may_prefetch`` means that no write
     of the statement can come before it. Only then may a single result, fetched before ``source`` runs, serve all
     rows.
     """
@@ -62,14 +62,14 @@ def plan_on_graph(
         input=source,
         graph=lowering.lower(graph),
         by_element_id=part.use.function == "graph.byelementid",
-        text=_text(context, part, [shown(name) for name, _, _ in columns]),
+        text=_text(context, part, [display_name(name) for name, _, _ in columns]),
         parameters=sorted(parameters),
-        imports=[f"@@{shown(name)}" for name in part.imports],
+        imports=[f"@@{display_name(name)}" for name in part.imports],
         values=[p.Slot(names[name]) for name in part.imports],
         slots=[slot for _, slot, _ in columns],
         writes=is_write,
         # With a single input row there is no need to cache the result.
-        once=may_ask_early
+        once=may_prefetch
         and not isinstance(source, p.Argument)
         and bool(columns)
         and not is_write
@@ -107,7 +107,7 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
     body = _body(context, part)
     if not part.imports:
         return body
-    names = [shown(name) for name in part.imports]
+    names = [display_name(name) for name in part.imports]
     bound = ", ".join(f"${quoted_name('@@' + name)} AS {quoted_name(name)}" for name in names)
     if not part.keeps_imports:
         return [f"WITH {bound} ", *body]
@@ -116,7 +116,7 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
 
 
 def _body(context: Context, part: ast.SingleQuery) -> list[str | int]:
-    """Returns the text after USE. A USE further inside names the same graph, and is left out."""
+    """Returns the text after USE. A USE further inside names the same graph, and is omitted."""
     assert part.use is not None, "checked by the caller"
     uses = [node.use for node in walk(part) if isinstance(node, ast.SingleQuery) and node.use]
     pieces: list[str | int] = []

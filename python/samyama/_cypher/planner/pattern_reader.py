@@ -1,8 +1,7 @@
 """Turns the patterns of the syntax tree into a query graph.
 
-Nodes and relationships become slots, and everything else becomes a predicate: labels, property
-maps, inline WHERE and the WHERE of the clause. A predicate on each relationship of a
-variable-length path stays with the path, unless it uses variables that the same clause binds.
+Nodes and relationships become slots. Labels, property maps and WHERE conditions become predicates. A per-hop predicate
+stays with its variable-length path, unless it uses variables that the same clause binds.
 """
 
 from __future__ import annotations
@@ -57,7 +56,7 @@ class PatternReader:
             self.graph.predicates.append(Predicate(part, slots_of(part)))
 
     def _with_ends(self, expression: Any) -> Any:
-        """Replaces the first and the last node of a path of this clause by the slots of these nodes.
+        """Replaces references to a path's first and last node with their slots, if this clause binds the path.
 
         Then ``WHERE last(nodes(p)).id = 7`` does not need the path, and the search can begin there.
         """
@@ -106,7 +105,7 @@ class PatternReader:
             if tests_cycles:
                 self.add_predicate(p.Function("is acyclic", [p.Slot(slot)]))
             for relationship in between:
-                relationship.is_seen = True
+                relationship.is_named = True
         return slots[::2], between
 
     def add_path_conditions(

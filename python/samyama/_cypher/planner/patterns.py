@@ -1,14 +1,12 @@
 """Plans patterns: turns the patterns of one MATCH into operators.
 
-``PatternReader`` first makes a query graph of the patterns. Then the planner repeats these steps
-until everything is bound:
+``PatternReader`` first builds a query graph. Then the planner repeats these steps until everything is bound:
 
 1. It follows the cheapest relationship from a node that is bound.
 2. If there is none, it begins a new part, where the rest of the pattern costs least.
 3. It adds each predicate as soon as all slots that the predicate needs are bound.
 
-The rules in ``planner/rules`` decide what is cheap, and choose among alternatives. This module
-carries out their decisions.
+The rules in ``planner/rules`` choose among alternatives by cost. This module carries out their decisions.
 """
 
 from __future__ import annotations
@@ -21,12 +19,12 @@ from samyama._cypher import plan as p
 from samyama._cypher.planner.access import Access
 from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.estimates import Estimates
-from samyama._cypher.planner.expressions import Lowering, filtered
+from samyama._cypher.planner.expressions import Lowering, add_filters
 from samyama._cypher.planner.hints import usable_hints
 from samyama._cypher.planner.pattern_reader import PatternReader
 from samyama._cypher.planner.quantified import plan_repeat
 from samyama._cypher.planner.query_graph import (
-    AT_THE_END,
+    DEFERRED_SLOT,
     Predicate,
     Predicates,
     QueryGraph,
@@ -38,7 +36,7 @@ from samyama._cypher.planner.query_graph import (
 from samyama._cypher.planner.rules import (
     expand_direction,
     hash_join,
-    keep_side,
+    materialize_side,
     once_per_row,
     plain_repeat,
     seek_neighbour,
@@ -66,7 +64,7 @@ class Patterns:
         self.outer: Names = {}  # the variables from before the clause
         self.walked: list[Relationship] = []  # relationships that were used before this pattern
         self.rows = 1.0  # the estimated rows so far
-        self.cuts: list[p.Expression] = []  # the equalities that join a cut pattern
+        self.splits: list[p.Expression] = []  # the equalities that join a split pattern
         self.mode: p.PathMode = "trail"  # what the paths may contain twice
         self.is_first = False  # no operator but Argument is below this pattern
 
@@ -110,9 +108,8 @@ class Patterns:
         } - bound
         for relationship in graph.relationships:
             reader.defer_hops(relationship, local_slots)
-        # A variable from an earlier clause that stands alone, as in `MATCH (n)`, can hold null, which
-        # matches nothing, or another value, which is an error. A step along a relationship makes
-        # the same test itself.
+        # A previously bound variable on its own, as in `MATCH (n)`, can hold null (no match) or a non-node (an error).
+        # Expansions perform this check themselves.
         walked = {end for r in graph.relationships for end in (r.left, r.right)}
         for slot in sorted(set(graph.nodes) & bound - walked):
             is_node = p.Function("is pattern node", [p.Slot(slot)])
@@ -120,16 +117,16 @@ class Patterns:
         for predicate in graph.predicates:
             predicate.needs &= local_slots
             if self.context.has_volatile_call and is_volatile(predicate.expression):
-                predicate.needs = {AT_THE_END}
+                predicate.needs = {DEFERRED_SLOT}
         self.estimates = Estimates(self.context.catalog, graph)
         if not set(graph.nodes) & bound:
-            self._cut(graph)
+            self._split(graph)
         return self._join(source, graph, bound), names
 
     def rows_at(self, node: int, graph: QueryGraph, bound: set[int]) -> float:
         """Returns the estimated number of nodes that satisfy the predicates on one node."""
         access = self.starts.node_access(node, graph, bound)
-        return access.cost * Estimates(self.context.catalog, graph).share_of_rest(access)
+        return access.cost * Estimates(self.context.catalog, graph).residual_selectivity(access)
 
     def bind(self, source: p.Operator, graph: QueryGraph, bound: set[int]) -> p.Operator:
         """Plans a query graph that is a part of the clause, and adds its slots to ``bound``."""
@@ -156,14 +153,14 @@ class Patterns:
             else:
                 break
             source = self._filter(source, graph, bound)
-        source = self._filter(source, graph, bound | {AT_THE_END})
+        source = self._filter(source, graph, bound | {DEFERRED_SLOT})
         assert not graph.predicates, "every predicate has been placed"
         return source
 
     def _filter(self, source: p.Operator, graph: QueryGraph, bound: set[int]) -> p.Operator:
-        """Adds filters for the predicates whose slots are bound, and the lists and paths whose parts are.
+        """Adds the filters, lists and paths whose inputs are bound.
 
-        Building these takes time in proportion to their lengths, so the other filters come first.
+        Building a list or path takes linear time, so the other filters come first.
         """
         lists, graph.backwards = graph.backwards, []
         source = self._apply_predicates(source, graph, bound - set(lists))
@@ -189,19 +186,19 @@ class Patterns:
             expressions = [
                 once_per_row.constants(self.context, expression) for expression in expressions
             ]
-        return filtered(source, expressions)
+        return add_filters(source, expressions)
 
-    def _keep_parts(
+    def _cache_invariants(
         self, source: p.Operator, graph: QueryGraph, access: Access, bound: set[int]
     ) -> p.Operator:
-        """Gives slots to parts of the predicates that have the same value for all rows of a scan.
+        """Caches predicate subexpressions that are invariant during a scan.
 
         Only predicates that are tested directly after the scan are considered.
         """
         if access.cost < SCAN_ROWS_MIN or "once_per_row" in self.context.without:
             return source
         slots: list[int] = []
-        for predicate in graph.predicates.about(access.binds):
+        for predicate in graph.predicates.using(access.binds):
             if predicate.needs <= bound | access.binds:
                 predicate.expression, found = once_per_row.parts(
                     self.context, predicate.expression, access.binds
@@ -213,7 +210,7 @@ class Patterns:
         return p.Projection(input=source, slots=slots, expressions=nulls)
 
     def _next_step(self, pending: list[Relationship], bound: set[int]) -> Relationship | None:
-        """Returns the next relationship to follow, or None if no bound node leads further."""
+        """Returns the next relationship to expand, or None if none is adjacent to a bound node."""
         if "expand_direction" not in self.context.without:
             return expand_direction.cheapest(pending, bound, self.estimates)
         ready = (r for r in pending if expand_direction.cost(r, bound, self.estimates) is not None)
@@ -227,7 +224,7 @@ class Patterns:
         if end in bound or not is_plain(relationship) or "seek_neighbour" in self.context.without:
             return source
         access = self.starts.node_access(end, graph, bound)
-        if not seek_neighbour.wins(
+        if not seek_neighbour.is_cheaper(
             access, self.rows, self.estimates.fan_out(relationship, start), self.estimates
         ):
             return source
@@ -250,7 +247,7 @@ class Patterns:
         if not {relationship.left, relationship.right} <= bound:
             start, end, _ = expand_direction.orient(relationship, bound)
             self.rows *= self.estimates.fan_out(relationship, start)
-            self.rows *= self.estimates.share_at(relationship, end)
+            self.rows *= self.estimates.step_selectivity(relationship, end)
         exclude = [other.slot for other in self._must_differ(relationship, used)]
         if relationship.is_bound:
             return bound_step(self.context, source, relationship, exclude, bound)
@@ -270,7 +267,7 @@ class Patterns:
     def _must_differ(
         self, relationship: Relationship, used: list[Relationship]
     ) -> list[Relationship]:
-        """Returns the earlier relationships that could match the same one, but may not."""
+        """Returns the earlier relationships that need a uniqueness check against this one."""
         return [rel for rel in used if self.mode != "walk" and may_be_same(rel, relationship)]
 
     # --------------------------------------------------------------------------------------------------- starting
@@ -285,16 +282,16 @@ class Patterns:
     ) -> p.Operator:
         """Binds a node or relationship that cannot be reached from a bound one."""
         access = self._choose(graph, pending, bound)
-        joined = self._joined(source, graph, access, pending, used, bound)
+        joined = self._join_component(source, graph, access, pending, used, bound)
         if joined is not None:
             return joined
         self.rows *= max(access.cost, 0.0)
-        self.rows *= self.estimates.share_of_rest(access)
+        self.rows *= self.estimates.residual_selectivity(access)
         for predicate in access.covers:
             graph.predicates.remove(predicate)
         if access.relationship is not None:
             self._begin_with(graph, access.relationship, pending, used)
-        source = self._keep_parts(source, graph, access, bound)
+        source = self._cache_invariants(source, graph, access, bound)
         self.single = self.single and access.single
         bound |= access.binds
         return access.build(source)
@@ -306,7 +303,7 @@ class Patterns:
             return self.starts.node_access(free, graph, bound)
         accesses: Sequence[Access] = self.starts.accesses(graph, pending, bound)
         if bound and len(accesses) > 1 and self._may_hash():
-            accesses = hash_join.probing_first(accesses, graph, pending, bound)
+            accesses = hash_join.probe_side_accesses(accesses, graph, pending, bound)
         return start_point.choose(accesses, pending, bound, self.estimates)
 
     def _begin_with(
@@ -328,17 +325,17 @@ class Patterns:
     def _may_hash(self) -> bool:
         return "hash_join" not in self.context.without
 
-    def _cut(self, graph: QueryGraph) -> None:
-        """Cuts a pattern into two parts if following it as a whole would produce too many intermediate rows.
+    def _split(self, graph: QueryGraph) -> None:
+        """Splits a pattern in two if expanding it would produce too many intermediate rows.
 
-        The pattern is cut at a node. The node gets a second slot for the second part, and a
-        predicate requires that both slots hold the same node.
+        The pattern is split at a node. The node gets a second slot for the second part, and a predicate requires that
+        both slots hold the same node.
         """
-        is_small = 2 <= len(graph.relationships) <= hash_join.CUT_RELATIONSHIPS_MAX
+        is_small = 2 <= len(graph.relationships) <= hash_join.SPLIT_RELATIONSHIPS_MAX
         if not is_small or not self._may_hash():
             return
         accesses = self.starts.accesses(graph, graph.relationships, set())
-        found = hash_join.cut(graph, accesses, self.estimates)
+        found = hash_join.find_split(graph, accesses, self.estimates)
         if found is None:
             return
         relationship, node = found
@@ -350,12 +347,12 @@ class Patterns:
         graph.nodes.append(half)
         same = p.Comparison([p.Slot(node), p.Slot(half)], ["="])
         graph.predicates.append(Predicate(same, {node, half}))
-        # These results apply to the pattern before the cut.
+        # The split invalidates these cached results.
         graph.accesses.clear()
         self.estimates.costs.clear()
-        self.cuts.append(same)
+        self.splits.append(same)
 
-    def _joined(
+    def _join_component(
         self,
         source: p.Operator,
         graph: QueryGraph,
@@ -366,36 +363,36 @@ class Patterns:
     ) -> p.Operator | None:
         """Plans the next part of the pattern on its own, and joins it with the rows so far.
 
-        If an equality connects the two, the join compares hashes. Returns None if it is cheaper to
-        match the part again for each row.
+        If an equality connects the two, it uses a hash join. Returns None if it is cheaper to match the part again for
+        each row.
         """
-        if self.rows < 2 and not self.cuts:
+        if self.rows < 2 and not self.splits:
             return None
-        part = hash_join.part_around(access.binds & set(graph.nodes), graph, pending, bound)
+        part = hash_join.find_component(access.binds & set(graph.nodes), graph, pending, bound)
         if part is None or not hash_join.can_compare(part.relationships, used):
             return None
-        relevant = graph.predicates.about(part.slots)
+        relevant = graph.predicates.using(part.slots)
         found = hash_join.keys(relevant, part, bound) if self._may_hash() else []
         join_on = [key.predicate for key in found]
         filters = [q for q in relevant if hash_join.is_independent(q, part) and q not in join_on]
         subgraph = QueryGraph(part.nodes, part.relationships, Predicates(filters))
         estimates = Estimates(self.context.catalog, subgraph)
-        nested = start_point.followed(access, pending, bound, self.estimates)[0]
+        nested = start_point.estimate_from(access, pending, bound, self.estimates)[0]
         best = start_point.choose(
             self.starts.accesses(subgraph, part.relationships, set()),
             part.relationships,
             set(),
             estimates,
         )
-        cost, rows = start_point.followed(best, part.relationships, set(), estimates)
+        cost, rows = start_point.estimate_from(best, part.relationships, set(), estimates)
         # If both sides begin with the argument row, they can be swapped. The right side is kept in memory and should
         # be the smaller one.
         is_swapped = bool(found) and self.is_first and self.rows < rows
         if found:
-            is_cut = any(predicate.expression in self.cuts for predicate in join_on)
-            if not is_cut and not hash_join.wins(self.rows, nested, cost, rows):
+            is_split = any(predicate.expression in self.splits for predicate in join_on)
+            if not is_split and not hash_join.is_cheaper(self.rows, nested, cost, rows):
                 return None
-        elif "keep_side" in self.context.without or not keep_side.wins(
+        elif "materialize_side" in self.context.without or not materialize_side.is_cheaper(
             self.rows, nested, cost, rows
         ):
             return None
@@ -409,7 +406,7 @@ class Patterns:
         self.single = False
         sides, build_slots = (source, right), part.slots
         if is_swapped:
-            sides, build_slots = sides[::-1], bound & self._written(graph)
+            sides, build_slots = sides[::-1], bound & self._bound_slots(graph)
         bound |= part.slots
         if not found:
             self.rows *= max(1.0, rows)
@@ -427,7 +424,7 @@ class Patterns:
         )
 
     @staticmethod
-    def _written(graph: QueryGraph) -> set[int]:
+    def _bound_slots(graph: QueryGraph) -> set[int]:
         """Returns every slot that this pattern binds."""
         return {
             *graph.nodes,

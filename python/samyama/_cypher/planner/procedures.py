@@ -1,4 +1,4 @@
-"""Plans CALL of a procedure, from its declaration alone."""
+"""Plans a procedure CALL from the procedure's declaration."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def _plan_call(
             clause, f"{procedure.name} commits transactions, so it must be {where}"
         )
     context.writes |= procedure.is_write and not procedure.commits
-    context.calls_out |= not procedure.is_deterministic
+    context.has_external_call |= not procedure.is_deterministic
     bound: list[Column] = [(variable, context.new_slot(), None) for _, variable in clause.yields]
     source = p.ProcedureCall(
         input=source,

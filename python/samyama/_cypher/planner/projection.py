@@ -7,7 +7,7 @@ from typing import Any
 from samyama._cypher import ast
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context, Names
-from samyama._cypher.planner.expressions import Lowering, filtered
+from samyama._cypher.planner.expressions import Lowering, add_filters
 from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.slots import is_volatile_call
 from samyama._cypher.semantic.aggregation import find_aggregate, is_aggregate, is_simple_key
@@ -45,7 +45,9 @@ def plan_projection(
     names = names | new
     source = _order(context, source, clause, names)
     lowering = Lowering(context, names, Patterns)
-    source = filtered(source, [lowering.lower(condition) for condition in conjuncts(clause.where)])
+    source = add_filters(
+        source, [lowering.lower(condition) for condition in conjuncts(clause.where)]
+    )
     return source, names, columns
 
 

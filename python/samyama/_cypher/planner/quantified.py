@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from samyama._cypher import ast
 from samyama._cypher import plan as p
-from samyama._cypher.planner.expressions import filtered
+from samyama._cypher.planner.expressions import add_filters
 from samyama._cypher.planner.query_graph import QueryGraph, Relationship, group_names
-from samyama._cypher.planner.rules.path_predicates import Guide, guide
+from samyama._cypher.planner.rules.path_predicates import Pushdown, push_down
 from samyama._cypher.planner.trees import conjunction
 from samyama._cypher.tree import path_parts
 
@@ -45,7 +45,7 @@ def plan_repeat(
     for number, part in enumerate(path_parts(path)):
         if not isinstance(part, ast.Quantified) and part.variable is None:
             part.variable = f"\0inner{number}"
-    inner_start, found = context.new_slot(), guide(context, graph, relationship, bound)
+    inner_start, found = context.new_slot(), push_down(context, graph, relationship, bound)
     is_forward = relationship.left in bound
     from_, to = relationship.left, relationship.right
     first, last = path.nodes[0].variable, path.nodes[-1].variable
@@ -67,7 +67,9 @@ def plan_repeat(
         walked.reverse()
     groups = [name for name in relationship.groups if name in written]
     singles = {relationship.groups[name]: slot_of[name] for name in groups}
-    body = filtered(body, repetition_conditions(found, [slot_of[name] for name in walked], singles))
+    body = add_filters(
+        body, repetition_conditions(found, [slot_of[name] for name in walked], singles)
+    )
     search = p.Repeat(
         input=source,
         body=body,
@@ -90,9 +92,9 @@ def plan_repeat(
 
 
 def repetition_conditions(
-    found: Guide, relationships: list[int], singles: dict[int, int]
+    found: Pushdown, relationships: list[int], singles: dict[int, int]
 ) -> list[p.Expression]:
-    """Returns what the predicates on a path require of each repetition.
+    """Returns the path predicates that apply to each repetition.
 
     ``relationships`` has the slots of its relationships, and ``singles`` the slot of the element of each list.
     """

@@ -9,9 +9,9 @@ from samyama._cypher import ast
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.estimates import (
-    FILE_GUESS,
-    GROUPS_SHARE,
-    LIST_GUESS,
+    DEFAULT_FILE_ROWS,
+    DEFAULT_LIST_LENGTH,
+    GROUPS_PER_ROW,
     list_length,
 )
 from samyama._cypher.planner.expressions import Lowering
@@ -33,7 +33,7 @@ __all__ = ["Part", "plan_inner", "plan_query"]
 
 
 class Part:
-    """The plan of one single query, which grows clause by clause.
+    """The plan of a single query, which grows clause by clause.
 
     ``source`` is the topmost operator. ``names`` holds the slot of every variable so far. It still
     contains variables that are no longer visible, but no clause uses these.
@@ -51,7 +51,7 @@ class Part:
         #: The estimated number of rows so far, for each run of this query.
         self.rows = 1.0
         #: A clause has written since the last Eager.
-        self.unread_writes = False
+        self.pending_writes = False
         #: A clause has read the graph since the last Eager.
         self.reads = False
         #: The classes of the clauses that have written since the last Eager.
@@ -69,7 +69,7 @@ class Part:
         """Adds an Eager, so that all rows pass the clauses below before the next clause begins."""
         if not self.single:
             self.source = p.Eager(input=self.source)
-        self.reads = self.unread_writes = False
+        self.reads = self.pending_writes = False
         self.written.clear()
 
     def clause(self, clause: ast.Clause) -> None:
@@ -81,7 +81,7 @@ class Part:
         )
         if (
             (is_write and self.reads)
-            or ((not is_write or is_read) and self.unread_writes)
+            or ((not is_write or is_read) and self.pending_writes)
             or conflicts
         ):
             self._eager()
@@ -104,7 +104,7 @@ class Part:
                 self.rows = _rows_projected(clause, self.rows)
             case ast.Create() | ast.Merge() | ast.Set() | ast.Delete() | ast.Foreach():
                 self.source, self.names = plan_write(self.context, self.source, self.names, clause)
-                self.unread_writes = True
+                self.pending_writes = True
                 if isinstance(clause, ast.Merge):
                     self.single = False
             case ast.ProcedureCall():
@@ -112,8 +112,8 @@ class Part:
                     self.context, self.source, self.names, clause
                 )
                 self.single = False
-                self.rows *= LIST_GUESS
-                self.unread_writes = self.unread_writes or is_write
+                self.rows *= DEFAULT_LIST_LENGTH
+                self.pending_writes = self.pending_writes or is_write
             case ast.CallSubquery():
                 self.call_subquery(clause)
             case ast.Finish():
@@ -133,7 +133,7 @@ class Part:
 
     def _load_csv(self, clause: ast.LoadCsv) -> None:
         self.context.require(*COMMANDS["LOAD CSV"])
-        self.context.calls_out = True
+        self.context.has_external_call = True
         lowering = Lowering(self.context, self.names, Patterns)
         url, delimiter = lowering.lower(clause.url), lowering.optional(clause.delimiter)
         self.source = p.LoadCsv(
@@ -145,7 +145,7 @@ class Part:
             delimiter=delimiter,
         )
         self.single = False
-        self.rows *= FILE_GUESS
+        self.rows *= DEFAULT_FILE_ROWS
 
     def _match(self, clause: ast.Match) -> None:
         self.reads = True
@@ -159,7 +159,7 @@ class Part:
                 Lowering(self.context, names, Patterns), source, clause.search
             )
             patterns.single = False
-            patterns.rows *= LIST_GUESS
+            patterns.rows *= DEFAULT_LIST_LENGTH
         found, names = patterns.plan(source, names, clause.paths, clause.where, clause.hints)
         if clause.optional:
             slots = sorted(set(names.values()) - set(self.names.values()))
@@ -195,8 +195,7 @@ class Part:
         if self.reads and wrote:
             self._eager()
         if not columns:
-            # A subquery without columns must return one row for each input row, so its rows are
-            # counted into one.
+            # A unit subquery must return one row per input row, so a count collapses its rows.
             counted = p.Aggregate(self.context.new_slot(), "count_star", [])
             right = p.Aggregation(input=right, key_slots=[], keys=[], aggregates=[counted])
         if clause.optional:
@@ -210,12 +209,12 @@ class Part:
         else:
             self.source = p.Apply(input=self.source, right=right)
         self.single, self.reads = False, True
-        self.unread_writes = wrote
+        self.pending_writes = wrote
 
     def _call_on_graph(self, part: ast.SingleQuery) -> None:
         """Adds a subquery that is one query on another graph.
 
-        Its operator takes the rows itself, so that it can query several graphs concurrently.
+        Its operator consumes the input directly, so that it can query several graphs concurrently.
         """
         is_write = writes(self.context, part)
         if is_write and self.reads:
@@ -228,19 +227,19 @@ class Part:
             self.names,
             part,
             top=False,
-            may_ask_early=not may_follow_write,
+            may_prefetch=not may_follow_write,
         )
         self.names = self.names | {name: slot for name, slot, _ in columns}
         self.single, self.reads = False, True
-        self.unread_writes = is_write
+        self.pending_writes = is_write
 
 
 def _rows_projected(clause: ast.Projection, rows: float) -> float:
     """Returns the estimated number of rows after WITH or RETURN."""
     if any(find_aggregate(item.expression) for item in clause.items):
         is_grouped = not all(find_aggregate(item.expression) for item in clause.items)
-        rows = max(1.0, rows * GROUPS_SHARE) if is_grouped else 1.0
-    return rows if clause.limit is None else min(rows, LIST_GUESS)
+        rows = max(1.0, rows * GROUPS_PER_ROW) if is_grouped else 1.0
+    return rows if clause.limit is None else min(rows, DEFAULT_LIST_LENGTH)
 
 
 def _copy_shared_columns(
@@ -248,8 +247,7 @@ def _copy_shared_columns(
 ) -> tuple[p.Operator, list[Column]]:
     """Copies columns that share a slot with the outer row into separate slots.
 
-    Without a match the columns of an optional subquery become null, and the variables of the outer
-    row must not.
+    Without a match the columns of an optional subquery become null, but outer variables must keep their values.
     """
     moved = {slot: context.new_slot() for _, slot, _ in columns if slot in taken}
     if not moved:

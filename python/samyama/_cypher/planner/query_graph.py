@@ -1,7 +1,6 @@
-"""The query graph: the patterns of one MATCH in the form in which they are planned.
+"""The query graph: the planner's representation of one MATCH.
 
-Nodes and relationships are slots. Everything that the query requires of them is a predicate, which
-knows the slots it needs.
+Nodes and relationships are slots. Every condition on them is a predicate, which lists the slots it needs.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ if TYPE_CHECKING:
     from samyama._cypher.planner.access import Access
 
 __all__ = [
-    "AT_THE_END",
+    "DEFERRED_SLOT",
     "Predicate",
     "Predicates",
     "QueryGraph",
@@ -33,7 +32,7 @@ __all__ = [
 
 @dataclass(slots=True, eq=False)
 class Relationship:
-    """A relationship of a pattern, or a path of variable length.
+    """A relationship of a pattern, or a variable-length path.
 
     ``left`` and ``right`` are the slots of its nodes as written, and ``direction`` is seen from the
     left one.
@@ -46,9 +45,8 @@ class Relationship:
     types: list[str]
     #: The minimum and maximum length of a variable-length path, or None.
     length: tuple[int, int | None] | None
-    #: The user named the relationship or its path. So the list of a variable-length path must have
-    #: the order of the pattern.
-    is_seen: bool
+    #: The relationship or its path is named, so a variable-length list must be in pattern order.
+    is_named: bool
     #: ``one`` or ``all`` if a shortest path is required.
     shortest: str | None = None
     #: An earlier clause has bound the relationship.
@@ -65,7 +63,7 @@ class Relationship:
 
 #: A slot that no operator writes. A predicate that needs it is tested once for each match, after
 #: everything else is bound.
-AT_THE_END = -1
+DEFERRED_SLOT = -1
 
 
 @dataclass(slots=True, eq=False)
@@ -79,9 +77,8 @@ class Predicate:
 class Predicates:
     """The predicates that are not in the plan yet, in the order in which they were added.
 
-    They are also stored by slot. A pattern of hundreds of nodes has thousands of predicates, and
-    the planner asks for those of each node. ``about({3})`` looks only at predicates that need slot
-    3.
+    They are also indexed by slot: a pattern with hundreds of nodes has thousands of predicates, and the planner looks
+    them up for each node.
     """
 
     def __init__(self, predicates: Iterable[Predicate] = ()) -> None:
@@ -106,7 +103,7 @@ class Predicates:
     def remove(self, predicate: Predicate) -> None:
         del self._waiting[predicate]
 
-    def about(self, slots: Iterable[int]) -> list[Predicate]:
+    def using(self, slots: Iterable[int]) -> list[Predicate]:
         """Returns the predicates that need at least one of these slots."""
         waiting = self._waiting
         found = {q for slot in slots for q in self._by_slot.get(slot, ()) if q in waiting}
@@ -125,10 +122,9 @@ class QueryGraph:
     #: The slots of relationships that the plan has already matched. A relationship from an earlier
     #: clause is added only when its nodes have been matched too.
     walked: set[int] = field(default_factory=set)
-    #: The slots of lists that a search has written against the order of the pattern, and that are not reversed yet.
+    #: The slots of lists that a backward search wrote and that still need reversing.
     backwards: list[int] = field(default_factory=list)
-    #: The access paths for a node or relationship, by slot. The number is how many predicates on the slot needed
-    #: other slots when they were computed.
+    #: Cached access paths by slot, each with the number of predicates that were still waiting for other slots.
     accesses: dict[int, tuple[int, list[Access]]] = field(default_factory=dict)
 
 

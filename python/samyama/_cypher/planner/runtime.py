@@ -15,7 +15,7 @@ from typing import Any
 
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context
-from samyama._cypher.planner.expressions import holds_subplan
+from samyama._cypher.planner.expressions import has_subplan
 from samyama._cypher.planner.slots import slot_uses
 
 __all__ = ["choose"]
@@ -31,24 +31,24 @@ _SEARCHES = (p.VarLengthExpand, p.Repeat, p.ShortestPath, p.StatefulShortestPath
 _SEEKS = (p.NodeIndexSeek, p.RelationshipIndexSeek)
 
 
-def choose(context: Context, source: p.Operator, asked: str) -> p.Chunks | None:
+def choose(context: Context, source: p.Operator, requested: str) -> p.Chunks | None:
     """Returns how a read-only plan runs in chunks, or None if it runs row by row.
 
-    ``asked`` is the runtime that the query names, in lower case. It is empty if there is none.
+    ``requested`` is the lowercase runtime that the query specifies, or empty.
     """
-    if asked in _ROW_RUNTIMES or context.has_volatile_call or context.calls_out:
+    if requested in _ROW_RUNTIMES or context.has_volatile_call or context.has_external_call:
         return None
     operators = list(_operators(source))
     # Only the row runtime lets a sort stop early.
     if any(isinstance(operator, p.Sort) and operator.presorted for operator in operators):
         return None
-    if asked in ("pipelined", "parallel"):
-        return p.Chunks(CHUNK_ROWS, "one" if asked == "pipelined" else "at_once")
+    if requested in ("pipelined", "parallel"):
+        return p.Chunks(CHUNK_ROWS, "one" if requested == "pipelined" else "at_once")
     is_small = context.catalog.nodes + context.catalog.relationships < ENTITIES_MIN
     if (
         is_small
         or _has_long_lists(operators)
-        or not _may_read_much(operators)
+        or not _may_read_many_rows(operators)
         or any(map(_limits_a_search, operators))
     ):
         return None
@@ -56,7 +56,7 @@ def choose(context: Context, source: p.Operator, asked: str) -> p.Chunks | None:
 
 
 def _operators(operator: Any, ends: tuple[type, ...] = ()) -> Iterator[p.Operator]:
-    """Yields an operator and those below it, down to those of the classes in ``ends``."""
+    """Yields an operator and its descendants, stopping at the classes in ``ends``."""
     stack = [operator]
     while stack:
         if isinstance(node := stack.pop(), ends):
@@ -67,7 +67,7 @@ def _operators(operator: Any, ends: tuple[type, ...] = ()) -> Iterator[p.Operato
 
 
 def _has_long_lists(operators: list[p.Operator]) -> bool:
-    """Returns whether paths without a bound are needed as lists.
+    """Returns whether unbounded paths are materialized as lists.
 
     A chunk has a list for each, while a row reuses one.
     """
@@ -82,16 +82,16 @@ def _has_long_lists(operators: list[p.Operator]) -> bool:
 
 
 def _limits_a_search(limit: p.Operator) -> bool:
-    """Returns whether a LIMIT ends work that can take very long for one row, so that nothing may be read ahead."""
+    """Returns whether a LIMIT bounds potentially expensive per-row work, which rules out reading ahead."""
     return isinstance(limit, p.Limit) and any(
         isinstance(node, _SEARCHES)
-        or (isinstance(node, p.Filter) and holds_subplan(node.predicate))
-        or (isinstance(node, p.Projection) and any(map(holds_subplan, node.expressions)))
+        or (isinstance(node, p.Filter) and has_subplan(node.predicate))
+        or (isinstance(node, p.Projection) and any(map(has_subplan, node.expressions)))
         for node in _operators(limit, ends=(p.Sort, p.Aggregation))
     )
 
 
-def _may_read_much(operators: list[p.Operator]) -> bool:
+def _may_read_many_rows(operators: list[p.Operator]) -> bool:
     """Returns False for a plan that finds nodes by key and follows at most one relationship."""
     steps = 0
     for operator in operators:

@@ -1,13 +1,13 @@
 """Plans SEARCH as a call of the procedure that searches a vector index.
 
-The pattern is then matched from what it finds.
+The pattern is then matched starting from its results.
 """
 
 from __future__ import annotations
 
 from samyama._cypher import ast
 from samyama._cypher import plan as p
-from samyama._cypher.planner.expressions import Lowering, filtered
+from samyama._cypher.planner.expressions import Lowering, add_filters
 
 __all__ = ["plan_search"]
 
@@ -22,7 +22,7 @@ def plan_search(
     is_zero = p.Function(
         "coalesce", [p.Comparison([p.Slot(limit), p.Literal(0)], ["="]), p.Literal(False)]
     )
-    source = filtered(source, [p.Unary("is_not_null", p.Slot(vector)), p.Unary("not", is_zero)])
+    source = add_filters(source, [p.Unary("is_not_null", p.Slot(vector)), p.Unary("not", is_zero)])
     source = p.ProcedureCall(
         input=source,
         name="db.index.vector.query" + ("Nodes" if search.is_node else "Relationships"),

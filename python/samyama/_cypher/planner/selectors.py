@@ -15,11 +15,11 @@ from msgspec.structs import replace
 from samyama._cypher import ast
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context, Names
-from samyama._cypher.planner.expressions import Lowering, filtered, slots_of
+from samyama._cypher.planner.expressions import Lowering, add_filters, slots_of
 from samyama._cypher.planner.pattern_reader import PatternReader
 from samyama._cypher.planner.quantified import repetition_conditions
 from samyama._cypher.planner.query_graph import Predicate, Predicates, QueryGraph, Relationship
-from samyama._cypher.planner.rules.path_predicates import Guide, guide
+from samyama._cypher.planner.rules.path_predicates import Pushdown, push_down
 from samyama._cypher.planner.slots import is_volatile
 from samyama._cypher.planner.trees import conjunction, let
 from samyama._cypher.tree import conjuncts
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 __all__ = ["plan_selected"]
 
-#: The search runs from both ends if the second one has at most this many nodes, by estimate.
+#: Search bidirectionally if the far end has at most this many estimated nodes.
 _ENDS_MAX = 10
 _REVERSED: dict[str, p.Direction] = {"out": "in", "in": "out", "both": "both"}
 
@@ -69,7 +69,7 @@ def plan_selected(
     for slot, slots in graph.paths:
         source = p.Projection(input=source, slots=[slot], expressions=[p.PathBuild(slots)])
     patterns.single = False
-    return filtered(source, after), lowering.names
+    return add_filters(source, after), lowering.names
 
 
 def _read(outer: Lowering, path: ast.PathPattern) -> tuple[QueryGraph, Lowering, list[int]]:
@@ -90,7 +90,7 @@ def _bind_ends(
         for end in (nodes[0], nodes[-1])
     }
     first = min(rows, key=rows.__getitem__)
-    # A search to a known node explores little, but one search finds all ends.
+    # A search for a known end node is cheap, but a single open search finds all ends.
     chosen = [end for end in rows if end == first or rows[end] <= _ENDS_MAX]
     if any(slots_of(rel.hop_predicate) & ends for rel in graph.relationships):
         chosen = [*rows]
@@ -99,7 +99,7 @@ def _bind_ends(
 
 
 def _take(graph: QueryGraph, known: set[int]) -> list[Predicate]:
-    """Removes the predicates from the graph that need no other slots than these."""
+    """Removes and returns the predicates that need only these slots."""
     ready = [predicate for predicate in graph.predicates if predicate.needs <= known]
     for predicate in ready:
         graph.predicates.remove(predicate)
@@ -121,13 +121,13 @@ def _search(
     context, is_reversed = lowering.context, nodes[0] not in bound
     order = slice(None, None, -1 if is_reversed else 1)
     (start, *ends), relationships = nodes[order], graph.relationships[order]
-    guides = [
-        guide(context, graph, rel, bound) if rel.length and not rel.is_bound else Guide()
+    pushdowns = [
+        push_down(context, graph, rel, bound) if rel.length and not rel.is_bound else Pushdown()
         for rel in relationships
     ]
-    source = filtered(source, [predicate.expression for predicate in _take(graph, bound)])
+    source = add_filters(source, [predicate.expression for predicate in _take(graph, bound)])
     segments = []
-    for at, (relationship, found) in enumerate(zip(relationships, guides, strict=True)):
+    for at, (relationship, found) in enumerate(zip(relationships, pushdowns, strict=True)):
         segment, end = _segment(relationship, found, graph, bound, lowering), ends[at]
         if at + 1 < len(ends) and (end in bound or end in ends[at + 1 :]):
             end = _copy(context, graph, end)
@@ -140,13 +140,15 @@ def _search(
         segments.append(replace(segment, end=end, end_predicate=_condition(graph, bound | {end})))
     on_path = {slot for slot, _ in graph.paths}
     rest = [pred.expression for pred in graph.predicates if not pred.needs & on_path]
-    # The path is built last, because its parts only meet if all copies are equal.
+    # The path is built last, because its parts only connect if all copies are equal.
     for slot, slots in graph.paths:
         rest += [
             let(slot, p.PathBuild(slots), pred.expression)
-            for pred in graph.predicates.about(on_path)
+            for pred in graph.predicates.using(on_path)
         ]
-    longest = [limit for found in guides for limit in found.longest] if len(guides) == 1 else []
+    longest = (
+        [limit for found in pushdowns for limit in found.longest] if len(pushdowns) == 1 else []
+    )
     return p.StatefulShortestPath(
         source,
         start,
@@ -169,11 +171,15 @@ def _copy(context: Context, graph: QueryGraph, slot: int) -> int:
 
 
 def _segment(
-    relationship: Relationship, found: Guide, graph: QueryGraph, bound: set[int], lowering: Lowering
+    relationship: Relationship,
+    found: Pushdown,
+    graph: QueryGraph,
+    bound: set[int],
+    lowering: Lowering,
 ) -> p.PathSegment:
     """Returns the segment in the direction of the pattern."""
     if relationship.quantified is not None:
-        return _repeated(relationship, relationship.quantified, found, lowering)
+        return _quantified_segment(relationship, relationship.quantified, found, lowering)
     context = lowering.context
     slot = _copy(context, graph, relationship.slot) if relationship.is_bound else relationship.slot
     if relationship.length is None:
@@ -195,8 +201,8 @@ def _segment(
     )
 
 
-def _repeated(
-    relationship: Relationship, pattern: ast.Quantified, found: Guide, outer: Lowering
+def _quantified_segment(
+    relationship: Relationship, pattern: ast.Quantified, found: Pushdown, outer: Lowering
 ) -> p.PathSegment:
     context = outer.context
     graph, lowering, nodes = _read(outer, pattern.path)

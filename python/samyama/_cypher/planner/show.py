@@ -11,7 +11,7 @@ from samyama._cypher.planner.expressions import Lowering
 from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.query import Part
-from samyama._cypher.procedures.shown import OF_SYSTEM, SHOWN
+from samyama._cypher.procedures.show import SHOW_COMMANDS, SYSTEM_COMMANDS
 from samyama._cypher.procedures.tables import rows
 
 __all__ = ["plan_show"]
@@ -19,9 +19,9 @@ __all__ = ["plan_show"]
 
 def plan_show(context: Context, command: ast.Show) -> tuple[p.Operator, list[Column]]:
     assert command.yields is not None, "checked by semantic analysis"
-    shown = SHOWN[command.target]
+    shown = SHOW_COMMANDS[command.target]
     context.require(*shown.requires)
-    context.reads_system = command.target in OF_SYSTEM
+    context.reads_system = command.target in SYSTEM_COMMANDS
     context.shows_transactions = shown.source in ("transactions", "terminate")
     found = {column: context.new_slot() for column in dict(command.yields)}
     if shown.source in ("functions", "procedures"):
@@ -61,7 +61,7 @@ def _names(context: Context, command: ast.Show) -> p.Expression:
 def _table(context: Context, command: ast.Show, found: dict[str, int]) -> p.Operator:
     """Returns the operator that writes the constant rows of functions or procedures into the slots of their columns."""
     required, row = list(dict.fromkeys([*found, "name"])), context.new_slot()
-    table = rows(SHOWN[command.target].source, context.registry)
+    table = rows(SHOW_COMMANDS[command.target].source, context.registry)
     if "BUILT" in command.kinds or "DEFINED" in command.kinds:
         table = [entry for entry in table if entry["isBuiltIn"] == ("BUILT" in command.kinds)]
     items = [

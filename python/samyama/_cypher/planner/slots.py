@@ -36,15 +36,15 @@ _LISTS = ("slots", "key_slots", "right_slots", "yield_slots", "position_slots", 
 
 def slots_read(value: Any) -> set[int]:
     """Returns every slot that occurs in a value, in the operators below it and in the expressions inside it."""
-    return set(_collected(value))
+    return set(_collect_slots(value))
 
 
 def slot_uses(value: Any) -> Counter[int]:
     """Returns how often each slot of ``slots_read`` occurs."""
-    return Counter(_collected(value))
+    return Counter(_collect_slots(value))
 
 
-def _collected(value: Any) -> list[int]:
+def _collect_slots(value: Any) -> list[int]:
     found: list[int] = []
     _collect(value, found)
     return found
@@ -98,7 +98,7 @@ def _collect_written(operator: Any, found: set[int]) -> None:
 
 
 def is_volatile_call(node: ast.Node) -> bool:
-    """Returns whether a node of the syntax tree calls a function that gives a new value each time."""
+    """Returns whether a syntax tree node calls a volatile function."""
     return isinstance(node, ast.Call) and node.name.lower() in VOLATILE_FUNCTIONS
 
 

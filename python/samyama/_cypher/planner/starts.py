@@ -60,12 +60,12 @@ class Starts:
     ) -> list[Access]:
         """Returns the access paths for a slot, and caches them in the graph.
 
-        They change only when another predicate on the slot has all other slots that it needs.
+        They change only when another predicate on the slot becomes evaluable.
         """
         known = graph.accesses.get(slot)
         if known is not None and not known[0]:
             return known[1]
-        waiting = sum(not q.needs - {slot} <= bound for q in graph.predicates.about((slot,)))
+        waiting = sum(not q.needs - {slot} <= bound for q in graph.predicates.using((slot,)))
         if known is None or known[0] != waiting:
             known = graph.accesses[slot] = waiting, find()
         return known[1]
@@ -93,7 +93,7 @@ class Starts:
         """Returns the seeks and scans for one relationship."""
         found: list[Access] = []
         hint = self.hints.get(relationship.slot)
-        relevant = graph.predicates.about((relationship.slot,))
+        relevant = graph.predicates.using((relationship.slot,))
         if "id_seek" not in self.context.without:
             found += id_seek.relationship_accesses(relationship, relevant, bound)
         if len(relationship.types) == 1 and "index_seek" not in self.context.without:
@@ -109,7 +109,7 @@ class Starts:
             catalog = self.context.catalog
             counts = [catalog.types.get(name, 0) for name in relationship.types]
             cost = scan_cost(sum(counts) if counts else catalog.relationships)
-            found.append(id_range.narrowed(relationship_scan(relationship, cost), bounds))
+            found.append(id_range.restrict_scan(relationship_scan(relationship, cost), bounds))
         return found
 
     def _id_bounds(self, slot: int, predicates: Sequence[Predicate]) -> p.IdBounds | None:
@@ -117,7 +117,7 @@ class Starts:
 
     def node_access(self, slot: int, graph: QueryGraph, bound: set[int]) -> Access:
         """Returns the cheapest way to find one node."""
-        predicates = graph.predicates.about((slot,))
+        predicates = graph.predicates.using((slot,))
         best = self._single_access(slot, predicates, bound)
         if best.cost > 1 and "union_seek" not in self.context.without:
             unions = union_seek.accesses(
@@ -130,7 +130,7 @@ class Starts:
         """Returns the cheapest way to find one node with a single scan or seek."""
         catalog = self.context.catalog
         bounds = self._id_bounds(slot, predicates)
-        best = id_range.narrowed(all_nodes(slot, catalog.nodes), bounds)
+        best = id_range.restrict_scan(all_nodes(slot, catalog.nodes), bounds)
         if "id_seek" not in self.context.without:
             ids = id_seek.access(slot, predicates, bound)
             if ids is not None:
@@ -141,7 +141,7 @@ class Starts:
             if name is None:
                 continue
             scan = label_scan(slot, name, predicate, scan_cost(catalog.labels.get(name, 0)))
-            scan = id_range.narrowed(scan, bounds)
+            scan = id_range.restrict_scan(scan, bounds)
             if hint is not None and hint.kind == "scan" and hint.name == name:
                 scan.cost = HINTED
                 return scan

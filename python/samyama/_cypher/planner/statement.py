@@ -22,12 +22,12 @@ from samyama._cypher.planner.footprint import names_read
 from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.query import plan_query
-from samyama._cypher.planner.rules import improved
+from samyama._cypher.planner.rules import optimize
 from samyama._cypher.planner.show import plan_show
 from samyama._cypher.privileges import COMMANDS
 from samyama._cypher.procedures import Registry
 from samyama._cypher.semantic import Analysis
-from samyama._cypher.semantic.scope import shown
+from samyama._cypher.semantic.scope import display_name
 from samyama._cypher.warnings import warn
 
 __all__ = ["plan_statement"]
@@ -62,7 +62,7 @@ def plan_statement(
         source, columns = plan_show(context, statement.body)
     else:
         source, columns, kind = _schema(context, statement.body), [], "s"
-    root = improved(context, source, [slot for _, slot, _ in columns])
+    root = optimize(context, source, [slot for _, slot, _ in columns])
     is_read = kind == "r" and isinstance(statement.body, ast.Query) and not catalog.composite
     chunks = runtime.choose(context, root, statement.runtime) if is_read else None
     return p.Plan(
@@ -72,7 +72,7 @@ def plan_statement(
         slots=max(1, context.slots),
         columns=[p.Column(_name(context, column)) for column in columns],
         parameters=context.parameters,
-        root=root if statement.mode == "run" else _explained(context, root, columns),
+        root=root if statement.mode == "run" else _annotate_root(context, root, columns),
         notifications=context.notifications,
         stages=stages,
         cacheable=kind != "s" and statement.mode == "run",
@@ -89,22 +89,22 @@ def plan_statement(
     )
 
 
-def _explained(context: Context, root: p.Operator, columns: list[Column]) -> Any:
-    """Returns the root with what EXPLAIN shows."""
+def _annotate_root(context: Context, root: p.Operator, columns: list[Column]) -> Any:
+    """Returns the root annotated for EXPLAIN."""
 
-    def written(name: str) -> str:
-        return name if (name := shown(name)).isidentifier() else quoted_name(name)
+    def source_name(name: str) -> str:
+        return name if (name := display_name(name)).isidentifier() else quoted_name(name)
 
-    annotated = annotate(root, context.catalog, names=_Written(context))
-    details = ", ".join(written(name) for name, _, _ in columns)
-    identifiers = sorted({written(name) for name in context.variables if shown(name)})
+    annotated = annotate(root, context.catalog, names=_SourceNames(context))
+    details = ", ".join(source_name(name) for name, _, _ in columns)
+    identifiers = sorted({source_name(name) for name in context.variables if display_name(name)})
     return msgspec.structs.replace(
         annotated, info=p.Info(details, annotated.info.rows, identifiers)
     )
 
 
-class _Written(Names):
-    """Names variables and literals as the query writes them."""
+class _SourceNames(Names):
+    """Names variables and literals as written in the query."""
 
     def __init__(self, context: Context) -> None:
         self.context = context
@@ -121,11 +121,11 @@ def _name(context: Context, column: Column) -> list[str | int]:
     """Returns the name of a column, in pieces."""
     name, _, item = column
     if item is None or item.aliased:
-        return [shown(name)]
+        return [display_name(name)]
     return context.pieces(item.start, item.end)
 
 
-def _described(what: ast.CreateIndex | ast.CreateConstraint | None) -> p.Described | None:
+def _drop_target(what: ast.CreateIndex | ast.CreateConstraint | None) -> p.Described | None:
     if what is None:
         return None
     kind = what.kind if isinstance(what, ast.CreateConstraint) else None
@@ -133,7 +133,7 @@ def _described(what: ast.CreateIndex | ast.CreateConstraint | None) -> p.Describ
 
 
 def _schema(context: Context, command: ast.Command) -> p.Operator:
-    """Returns the operator of a command that changes the schema, or something that all databases share."""
+    """Returns the operator for a schema or administration command."""
     lowering = Lowering(context, {}, Patterns)
     match command:
         case ast.CreateIndex():
@@ -179,7 +179,7 @@ def _schema(context: Context, command: ast.Command) -> p.Operator:
                 name=command.name,
                 if_exists=command.if_exists,
                 name_from=lowering.optional(command.name_from),
-                described=_described(command.described),
+                described=_drop_target(command.described),
             )
         case _:
             return plan_administration(context, command)

@@ -8,7 +8,7 @@ from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context
 from samyama._cypher.planner.query_graph import QueryGraph, Relationship
 from samyama._cypher.planner.rules import expand_direction, expand_into
-from samyama._cypher.planner.rules.path_predicates import Guide, guide
+from samyama._cypher.planner.rules.path_predicates import Pushdown, push_down
 from samyama._cypher.planner.trees import conjunction
 
 __all__ = ["bound_step", "shortest_step", "step"]
@@ -58,8 +58,7 @@ def step(
 ) -> p.Operator:
     """Follows a relationship or a variable-length path.
 
-    The node at the other end is bound afterwards. If it is bound already, the step must end at this
-    node.
+    The node at the other end is bound afterwards. If it is already bound, the step must end at this node.
     """
     from_, to, direction = expand_direction.orient(relationship, bound)
     end = context.new_slot() if to in bound else to
@@ -80,12 +79,12 @@ def step(
             relationship,
             (from_, end, direction),
             exclude,
-            guide(context, graph, relationship, bound),
+            push_down(context, graph, relationship, bound),
         )
-        hop = hop if mode == "trail" else _repeated(context, hop, mode)
+        hop = hop if mode == "trail" else _as_repeat(context, hop, mode)
     if end != to:
         hop = _into(hop, end, to, context.without)
-    if relationship.length is not None and from_ != relationship.left and relationship.is_seen:
+    if relationship.length is not None and from_ != relationship.left and relationship.is_named:
         graph.backwards.append(relationship.slot)
     bound |= {to, relationship.slot}
     return hop
@@ -101,11 +100,11 @@ def _into(hop: p.Operator, end: int, to: int, without: Set[str]) -> p.Operator:
 def _var_length(
     source: p.Operator,
     relationship: Relationship,
-    way: tuple[int, int, str],
+    orientation: tuple[int, int, str],
     exclude: list[int],
-    found: Guide,
+    found: Pushdown,
 ) -> p.VarLengthExpand:
-    from_, to, direction = way
+    from_, to, direction = orientation
     low, high = relationship.length or (1, 1)
     return p.VarLengthExpand(
         input=source,
@@ -123,7 +122,7 @@ def _var_length(
     )
 
 
-def _repeated(context: Context, walk: p.VarLengthExpand, mode: p.PathMode) -> p.Repeat:
+def _as_repeat(context: Context, walk: p.VarLengthExpand, mode: p.PathMode) -> p.Repeat:
     """Returns the same search as a quantified path pattern, because VarLengthExpand finds only trails."""
     start, end = context.new_slot(), context.new_slot()
     hop = context.new_slot() if walk.hop is None else walk.hop
@@ -154,15 +153,15 @@ def shortest_step(
     graph: QueryGraph,
     relationship: Relationship,
     bound: set[int],
-    filtered: Callable[[p.Operator], p.Operator],
+    add_filters: Callable[[p.Operator], p.Operator],
 ) -> p.Operator:
     """Finds the shortest path, or all shortest paths, between two bound nodes.
 
-    ``filtered`` adds the predicates whose slots are bound.
+    ``add_filters`` adds the predicates whose slots are bound.
     """
     from_, to, direction = expand_direction.orient(relationship, bound)
     paths = {slot for slot, slots in graph.paths if relationship.slot in slots}
-    found = guide(context, graph, relationship, bound)
+    found = push_down(context, graph, relationship, bound)
     bound.add(relationship.slot)
     universal = [*found.every]
     if relationship.hop_predicate is not None:
@@ -197,7 +196,7 @@ def shortest_step(
     )
     if not has_path_filter:
         return search
-    right = filtered(search)
+    right = add_filters(search)
     if is_all:
         size = p.Function("size", [p.Slot(relationship.slot)])
         right = p.SelectPaths(input=right, length=size, slot=shortest)

@@ -10,11 +10,11 @@ from msgspec.structs import astuple, replace
 
 from samyama._cypher import plan as p
 
-__all__ = ["conjunction", "let", "parts_of", "transformed"]
+__all__ = ["conjunction", "let", "walk_plan", "transform_plan"]
 
 
-def parts_of(root: Any) -> Iterator[Any]:
-    """Yields an operator or expression and everything in it, also the plans inside expressions."""
+def walk_plan(root: Any) -> Iterator[Any]:
+    """Yields an operator or expression and everything in it, including plans inside expressions."""
     stack = [root]
     while stack:
         if isinstance(value := stack.pop(), list):
@@ -24,14 +24,14 @@ def parts_of(root: Any) -> Iterator[Any]:
             stack += astuple(value)
 
 
-def transformed(value: Any, change: Callable[[Any], Any]) -> Any:
+def transform_plan(value: Any, change: Callable[[Any], Any]) -> Any:
     """Returns a copy in which ``change`` has been applied to every part, from the bottom up."""
     if isinstance(value, list):
-        return [transformed(item, change) for item in value]
+        return [transform_plan(item, change) for item in value]
     if not isinstance(value, Struct):
         return value
     fields = zip(value.__struct_fields__, astuple(value), strict=True)
-    return change(replace(value, **{name: transformed(old, change) for name, old in fields}))
+    return change(replace(value, **{name: transform_plan(old, change) for name, old in fields}))
 
 
 def conjunction(conditions: Sequence[p.Expression | None]) -> p.Expression | None:
@@ -41,5 +41,5 @@ def conjunction(conditions: Sequence[p.Expression | None]) -> p.Expression | Non
 
 
 def let(slot: int, value: p.Expression, condition: p.Expression) -> p.Expression:
-    """Returns a condition that is evaluated with ``value`` in ``slot``."""
+    """Returns a condition evaluated with ``value`` bound to ``slot``."""
     return p.Quantifier("all", slot, p.ListLiteral([value]), condition)

@@ -4,8 +4,7 @@ A clause sees everything that earlier clauses did, for all rows, and nothing tha
 But rows pass through the operators one by one. So all rows must arrive before the next clause
 begins if one of the two clauses writes and the other reads, or if both can write the same thing.
 
-A clause that writes can also read: MERGE searches for its pattern, and an expression can read a
-property.
+A write clause can also read: MERGE searches for its pattern, and an expression can read a property.
 """
 
 from __future__ import annotations
@@ -45,7 +44,7 @@ def reads_graph(node: ast.Node) -> bool:
 def writes_conflict(earlier: type[ast.Clause], later: type[ast.Clause]) -> bool:
     """Returns whether two write clauses can interfere with each other.
 
-    If so, the earlier one must finish all rows before the later one begins. CREATE makes something new for each row,
+    If so, the earlier one must finish all rows before the later one begins. CREATE creates new entities for each row,
     which no other row can see. So it does not conflict with another CREATE, nor with SET.
     """
     compatible = ((ast.Create, ast.Create), (ast.Create, ast.Set), (ast.Set, ast.Create))

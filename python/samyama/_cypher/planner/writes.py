@@ -1,4 +1,4 @@
-"""Plans the clauses that write: CREATE, MERGE, SET, REMOVE, DELETE and FOREACH."""
+"""Plans the write clauses: CREATE, MERGE, SET, REMOVE, DELETE and FOREACH."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from itertools import pairwise, zip_longest
 from samyama._cypher import ast
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context, Names
-from samyama._cypher.planner.expressions import Lowering, holds_subplan, slots_of
+from samyama._cypher.planner.expressions import Lowering, has_subplan, slots_of
 from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.tree import label_parts, path_parts, pin_literals, signature, walk
 
@@ -20,7 +20,7 @@ _SUBQUERIES = (ast.Subquery, ast.PatternPredicate, ast.PatternComprehension)
 def plan_write(
     context: Context, source: p.Operator, names: Names, clause: ast.Clause
 ) -> tuple[p.Operator, Names]:
-    """Plans a clause that writes. Returns the operator, and the slots of all variables after the clause."""
+    """Plans a write clause. Returns the operator, and the slots of all variables after the clause."""
     context.writes = True
     match clause:
         case ast.Create():
@@ -85,15 +85,15 @@ def _run_subqueries(
 def _create(source: p.Operator, new: _NewPattern) -> p.Operator:
     """Adds the pattern to the Create operator below if that is possible, else adds a new operator.
 
-    Scripts create hundreds of patterns in a row, which would otherwise become as many operators.
-    But Create makes all its nodes before its relationships. So a new operator is needed if the
-    properties of a node use a relationship of the operator below, or read the graph.
+    Scripts create hundreds of patterns in a row, which would otherwise become as many operators. But Create creates all
+    its nodes before its relationships. So a new operator is needed if the properties of a node use a relationship of
+    the operator below, or read the graph.
     """
     if isinstance(source, p.Create):
         needed = [node.properties for node in new.nodes if node.properties is not None]
         read = set[int]().union(*map(slots_of, needed))
         has_dependency = read and any(rel.slot in read for rel in source.relationships)
-        if not has_dependency and not any(map(holds_subplan, needed)):
+        if not has_dependency and not any(map(has_subplan, needed)):
             return p.Create(
                 input=source.input,
                 nodes=[*source.nodes, *new.nodes],
@@ -215,7 +215,7 @@ def _plan_merge(
 
 
 def _name_all(path: ast.PathPattern) -> None:
-    """Gives names to the parts without one, so that the match and the creation can refer to the same part.
+    """Names the anonymous elements, so that the match and create branches can refer to the same ones.
 
     No query can write these names.
     """

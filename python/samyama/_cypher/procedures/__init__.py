@@ -1,10 +1,10 @@
-"""What the compiler knows about procedures, and those behind the SHOW commands.
+"""Procedure declarations as the compiler sees them, and the SHOW commands.
 
 The compiler has no list of procedures. It gets their declarations from the registry of the engine.
 """
 
 from samyama._cypher.procedures.registry import Registry
-from samyama._cypher.procedures.shown import SHOWN, Shown
+from samyama._cypher.procedures.show import SHOW_COMMANDS, ShowCommand
 from samyama._cypher.procedures.signature import Field, Mode, Procedure
 
-__all__ = ["SHOWN", "Field", "Mode", "Procedure", "Registry", "Shown"]
+__all__ = ["SHOW_COMMANDS", "Field", "Mode", "Procedure", "Registry", "ShowCommand"]

@@ -19,9 +19,9 @@ class Registry:
         known = list(procedures)
         public = [proc for proc in known if not proc.is_internal]
         self._by_name = {proc.name.lower(): proc for proc in public if not proc.is_function}
-        #: User-defined functions, by their lower-case names.
+        #: User-defined functions, by lower-case name.
         self.functions = {proc.name.lower(): proc for proc in public if proc.is_function}
-        #: The procedures behind commands, which CALL does not find.
+        #: Internal procedures that implement commands. CALL cannot invoke them.
         self.internal = {proc.name: proc for proc in known if proc.is_internal}
 
     def find(self, name: str) -> Procedure | None:
@@ -37,5 +37,5 @@ class Registry:
 
 @lru_cache(maxsize=4)
 def decode(document: bytes) -> Registry:
-    """Decodes the MessagePack of the engine. Empty bytes mean that there are no procedures."""
+    """Decodes the engine's MessagePack. Empty input means no procedures."""
     return Registry(msgspec.msgpack.decode(document, type=list[Procedure]) if document else ())

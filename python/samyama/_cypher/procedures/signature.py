@@ -1,4 +1,4 @@
-"""A procedure, and how its signature is written.
+"""Procedure declarations and their signatures.
 
 A signature looks like ``name(argument = default :: TYPE, ...) :: (column :: TYPE, ...)``.
 """

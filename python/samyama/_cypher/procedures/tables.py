@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from samyama._cypher.privileges import OWN_FUNCTIONS
+from samyama._cypher.privileges import EXTENSION_PREFIXES
 from samyama._cypher.procedures.registry import Registry
-from samyama._cypher.procedures.shown import Shown
+from samyama._cypher.procedures.show import ShowCommand
 from samyama._cypher.procedures.signature import Procedure
 from samyama._cypher.semantic.signatures import FUNCTIONS, Function, function_of
 
@@ -19,9 +19,9 @@ def _function(function: Function) -> Row:
     return {
         "name": function.name,
         "category": function.category,
-        "description": function.about,
+        "description": function.description,
         "signature": function.signature,
-        "isBuiltIn": not function.name.startswith(OWN_FUNCTIONS),
+        "isBuiltIn": not function.name.startswith(EXTENSION_PREFIXES),
         "argumentDescription": [
             {"name": a.name, "type": a.type, "description": "", "default": a.default}
             for a in function.arguments
@@ -65,7 +65,7 @@ def _procedure(procedure: Procedure) -> Row:
     }
 
 
-def columns(shown: Shown, registry: Registry) -> list[str]:
+def columns(shown: ShowCommand, registry: Registry) -> list[str]:
     """Returns all columns of a SHOW command."""
     if shown.source == "functions":
         return list(_function(FUNCTIONS[0]))

@@ -2,14 +2,14 @@
 
 It runs between the parser and the planner, and goes through the clauses once, in order. Its modules:
 
-- ``analyser`` holds what the modules share, and ``scope`` the variables that a clause can use.
+- ``analyser`` holds the shared state, and ``scope`` the variables that a clause can use.
 - ``queries`` checks the order of clauses and UNION, and calls the module for each clause:
   ``patterns``, ``projection``, ``updates``, ``subqueries``, ``composition``, ``procedures``.
   ``commands`` checks SHOW and schema commands.
 - ``graphs`` checks where USE appears.
 - ``expressions`` resolves variables and checks the type of every operand, with the help of
   ``types``, ``arithmetic`` and ``signatures``, the table of all functions.
-- ``aggregation`` checks where aggregates can appear, and what can appear beside them.
+- ``aggregation`` checks where aggregates can appear, and what can appear alongside them.
 
 The first error is raised with its position and with the names that the openCypher TCK uses.
 
@@ -67,7 +67,7 @@ def analyse(
 
 
 def analyse_body(procedure: Procedure, text: str, query: ast.Query, registry: Registry) -> Analysis:
-    """Checks the query of a defined procedure, in which the arguments are variables, and completes its tree.
+    """Checks and completes the body of a Cypher-defined procedure, whose arguments are in scope as variables.
 
     Raises: CypherError: the body is invalid, does not return the columns of the procedure, or writes although the
     procedure may only read.

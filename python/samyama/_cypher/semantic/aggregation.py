@@ -1,7 +1,7 @@
-"""Checks where aggregates may appear, and what may appear inside and beside them.
+"""Checks where aggregates may appear, and what may appear inside and alongside them.
 
-The rules are those of openCypher 9 on implicit grouping keys, as the TCK tests them in
-ReturnOrderBy6, Return6, With6 and WithOrderBy4.
+It follows openCypher 9's rules for implicit grouping keys, as the TCK tests them in ReturnOrderBy6, Return6, With6 and
+WithOrderBy4.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
-from samyama._cypher.semantic.scope import shown
+from samyama._cypher.semantic.scope import display_name
 from samyama._cypher.semantic.signatures import AGGREGATES
 from samyama._cypher.tree import children, signature
 
@@ -28,10 +28,11 @@ __all__ = [
 ]
 
 _INSIDE_ANOTHER = "inside another aggregate"
-#: An aggregate inside one of these works on the rows of the subquery, not on those of the clause.
-_OWN_ROWS = (ast.Subquery, ast.PatternComprehension, ast.PatternPredicate)
+#: An aggregate inside one of these applies to the subquery's rows, not the clause's.
+_SUBQUERIES = (ast.Subquery, ast.PatternComprehension, ast.PatternPredicate)
 
-#: Neo4j rejects only these in aggregates. It allows all others that vary, such as ``uuid`` and ``apoc.text.random``.
+#: Neo4j rejects only these in aggregates. It allows other volatile functions, such as ``uuid`` and
+#: ``apoc.text.random``.
 _RANDOM = frozenset({"rand", "randomuuid"})
 
 
@@ -43,7 +44,7 @@ def find_aggregate(node: ast.Node) -> ast.Call | None:
     """Returns the first aggregate over the rows of the clause, or None."""
     if isinstance(node, ast.Call) and node.name.lower() in AGGREGATES:
         return node
-    if isinstance(node, _OWN_ROWS):
+    if isinstance(node, _SUBQUERIES):
         return None
     for child in children(node):
         found = find_aggregate(child)
@@ -60,10 +61,10 @@ def argument(analyser: Analyser, call: ast.Call) -> Iterator[None]:
         analyser.fail(call, e.AGGREGATE_NESTED, message)
     if analyser.no_aggregates:
         message = f"Invalid use of the aggregating function {call.name}() {analyser.no_aggregates}"
-        analyser.fail(call, e.AGGREGATE_HERE, message)
-    waiting = list[ast.Node](call.arguments)
-    while waiting:
-        node = waiting.pop()
+        analyser.fail(call, e.MISPLACED_AGGREGATE, message)
+    stack = list[ast.Node](call.arguments)
+    while stack:
+        node = stack.pop()
         if isinstance(node, ast.Call) and node.name.lower() in _RANDOM:
             message = (
                 f"{node.name}() is non-deterministic and cannot be used inside"
@@ -73,13 +74,13 @@ def argument(analyser: Analyser, call: ast.Call) -> Iterator[None]:
         # CASE may contain random values, as in Neo4j: `count(CASE WHEN rand() < 0.5 THEN 1 END)`
         # counts about half of the rows.
         if not isinstance(node, ast.Case):
-            waiting += children(node)
+            stack += children(node)
     with analyser.aggregates(_INSIDE_ANOTHER):
         yield
 
 
 def is_simple_key(node: ast.Expr) -> bool:
-    """Returns whether a projected expression can also appear beside an aggregate: a variable, or a property of one."""
+    """Returns whether a projected expression may appear alongside an aggregate: a variable or its property."""
     is_property = isinstance(node, ast.Property) and isinstance(node.entity, ast.Variable)
     return is_property or isinstance(node, ast.Variable)
 
@@ -87,7 +88,7 @@ def is_simple_key(node: ast.Expr) -> bool:
 def check_outside_aggregates(
     analyser: Analyser, node: ast.Node, keys: set[Any], outside: set[str]
 ) -> None:
-    """Checks that everything beside an aggregate is constant or consists of grouping keys.
+    """Checks that everything outside an aggregate is constant or consists of grouping keys.
 
     Args:
         node: An item that contains an aggregate. Its variables are resolved.
@@ -109,7 +110,11 @@ def check_outside_aggregates(
         if signature(ast.Variable(0, 0, name)) in keys:
             name = None
     if name in outside:
-        what = f"{shown(name)}.{node.key}" if isinstance(node, ast.Property) else shown(name)
+        what = (
+            f"{display_name(name)}.{node.key}"
+            if isinstance(node, ast.Property)
+            else display_name(name)
+        )
         message = (
             f"`{what}` is "
             f"used with an aggregate but is not a grouping key; project it separately, or use WITH {what} AS x first"

@@ -21,29 +21,29 @@ if TYPE_CHECKING:
 __all__ = ["Analyser", "Analysis"]
 
 
-#: Each clause and inner scope keeps a list of its variables, so the memory of a compilation can grow with the
-#: square of the text. This many take about 40 MB.
+#: Each clause and inner scope keeps a list of its variables, so memory use can be quadratic in the query length. This
+#: many take about 40 MB.
 VARIABLES_PASSED_MAX = 1_000_000
 
 
 @dataclass(slots=True)
 class Analysis:
-    """What the planner gets besides the syntax tree."""
+    """The analysis results that the planner needs."""
 
     #: The type of every variable, by its unique name.
     types: dict[str, Type] = field(default_factory=dict)
-    #: Whether the statement looks for a pattern.
+    #: Whether the statement matches a pattern.
     has_pattern: bool = False
-    #: The graphs that have to be the statement's own database.
+    #: The graphs that must be the statement's own database.
     graphs: list[UsedGraph] = field(default_factory=list)
 
 
 class Analyser:
     """The state of the analysis of one statement, or of the body of one procedure.
 
-    ``parameters`` holds the parameters that the client sent, or None if they are not known. ``no_aggregates`` says
-    why an aggregate cannot appear at the current position, and is empty if it can. ``no_writes`` says the same about
-    clauses that write.
+    ``parameters`` holds the parameters that the client sent, or None if they are not known. ``no_aggregates`` says why
+    an aggregate cannot appear at the current position, and is empty if it can. ``no_writes`` does the same for write
+    clauses.
     """
 
     def __init__(
@@ -53,7 +53,7 @@ class Analyser:
         self.analysis = Analysis()
         self.no_aggregates = "here"
         self.no_writes = ""
-        #: The variables that an operand of a composed query gets. Its RETURN may use their names for other values.
+        #: The input variables of a composed query's operand. Its RETURN may rebind them.
         self.replaceable: set[str] = set()
         self._taken: dict[str, int] = {}
         self._variables_passed = 0
@@ -72,7 +72,7 @@ class Analyser:
             self.fail(node, e.TOO_MANY_VARIABLES, message)
 
     def fail_shadowed(self, node: ast.Node, name: str) -> NoReturn:
-        """Reports that a variable in a subquery has the name of one outside it."""
+        """Reports that a subquery variable shadows an outer one."""
         message = f"Variable `{name}` is already declared outside of this subquery; give this one another name"
         self.fail(self.name_position(node, name), e.SHADOWED_VARIABLE, message)
 
@@ -91,7 +91,7 @@ class Analyser:
         aliases = [at for at in found if tokens.uppers[at - 1] == "AS"]
         return node.start + (tokens.starts[(aliases or found)[0]] if found else 0)
 
-    def place(self, node: ast.Node) -> str:
+    def location(self, node: ast.Node) -> str:
         """Returns a string such as `` in line 3``, for messages about another location, or an empty string.
 
         It is empty if the statement has only one line.
@@ -140,14 +140,14 @@ class Analyser:
 
     # ---------------------------------------------------------------------------------------- what is allowed here
 
-    def aggregates(self, why_not: str) -> _Aggregates:
+    def aggregates(self, reason: str) -> _Aggregates:
         """Sets, for the duration of a ``with``, why aggregates are not allowed. An empty string allows them."""
-        return _Aggregates(self, why_not)
+        return _Aggregates(self, reason)
 
     @contextmanager
-    def writes(self, why_not: str) -> Iterator[None]:
-        """Forbids clauses that write, for the duration of a ``with``. An earlier reason stays in force."""
-        before, self.no_writes = self.no_writes, self.no_writes or why_not
+    def writes(self, reason: str) -> Iterator[None]:
+        """Forbids write clauses, for the duration of a ``with``. An earlier reason stays in force."""
+        before, self.no_writes = self.no_writes, self.no_writes or reason
         try:
             yield
         finally:
@@ -162,8 +162,8 @@ class _Aggregates:
 
     __slots__ = ("analyser", "before", "why_not")
 
-    def __init__(self, analyser: Analyser, why_not: str) -> None:
-        self.analyser, self.why_not = analyser, why_not
+    def __init__(self, analyser: Analyser, reason: str) -> None:
+        self.analyser, self.why_not = analyser, reason
 
     def __enter__(self) -> None:
         self.before, self.analyser.no_aggregates = self.analyser.no_aggregates, self.why_not

@@ -13,7 +13,7 @@ from samyama._cypher.semantic.types import (
     NUMBER,
     STRING,
     Type,
-    fits,
+    is_compatible,
     of,
 )
 
@@ -22,15 +22,15 @@ __all__ = ["operands", "result"]
 _TEMPORAL = of("DATE", "LOCAL_TIME", "ZONED_TIME", "LOCAL_DATETIME", "ZONED_DATETIME")
 _DURATION = of("DURATION")
 _VECTOR = of("VECTOR")
-_SCALED = of("INTEGER", "FLOAT", "DURATION")
-_ADDED = of("INTEGER", "FLOAT", "STRING", "BOOLEAN", "LIST", "DURATION", *sorted(_TEMPORAL.names))
-_WITH_TEXT = of("INTEGER", "FLOAT", "STRING", "LIST")
+_SCALABLE = of("INTEGER", "FLOAT", "DURATION")
+_ADDABLE = of("INTEGER", "FLOAT", "STRING", "BOOLEAN", "LIST", "DURATION", *sorted(_TEMPORAL.names))
+_CONCATENABLE = of("INTEGER", "FLOAT", "STRING", "LIST")
 
 #: The accepted types of the left and the right operand.
 _OPERANDS: dict[str, tuple[Type, Type]] = {
-    "-": (of("INTEGER", "FLOAT", "DURATION", *sorted(_TEMPORAL.names)), _SCALED),
-    "*": (_SCALED, _SCALED),
-    "/": (_SCALED, NUMBER),
+    "-": (of("INTEGER", "FLOAT", "DURATION", *sorted(_TEMPORAL.names)), _SCALABLE),
+    "*": (_SCALABLE, _SCALABLE),
+    "/": (_SCALABLE, NUMBER),
     "%": (NUMBER, NUMBER),
     "^": (NUMBER, NUMBER),
 }
@@ -40,7 +40,7 @@ def operands(operator: str, left: Type, right: Type) -> tuple[Type, Type]:
     """Returns the types that the operator accepts on both sides. For ``+`` they depend on the other operand."""
     if operator != "+":
         return _OPERANDS[operator]
-    if fits(left, LIST) or fits(right, LIST):
+    if is_compatible(left, LIST) or is_compatible(right, LIST):
         return ANY, ANY
     if left.names <= NUMBER.names or right.names <= NUMBER.names:
         with_number = of("INTEGER", "FLOAT", "STRING")
@@ -50,8 +50,8 @@ def operands(operator: str, left: Type, right: Type) -> tuple[Type, Type]:
     if {left.names, right.names} == {STRING.names, _VECTOR.names}:
         return left, right
     return (
-        _WITH_TEXT if right.names == STRING.names else _ADDED,
-        _WITH_TEXT if left.names == STRING.names else _ADDED,
+        _CONCATENABLE if right.names == STRING.names else _ADDABLE,
+        _CONCATENABLE if left.names == STRING.names else _ADDABLE,
     )
 
 
@@ -69,7 +69,7 @@ def result(operator: str, left: Type, right: Type) -> Type:
     if left.names == LIST.names or right.names == LIST.names:
         return LIST
     if left.names == STRING.names or right.names == STRING.names:
-        return STRING if not (fits(left, LIST) or fits(right, LIST)) else ANY
+        return STRING if not (is_compatible(left, LIST) or is_compatible(right, LIST)) else ANY
     if left.names <= _TEMPORAL.names and right.names == _DURATION.names:
         return left
     return ANY

@@ -6,7 +6,7 @@ from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.errors import did_you_mean
 from samyama._cypher.procedures import tables
-from samyama._cypher.procedures.shown import SHOWN, Shown
+from samyama._cypher.procedures.show import SHOW_COMMANDS, ShowCommand
 from samyama._cypher.semantic.queries import Queries
 from samyama._cypher.semantic.scope import Scope
 from samyama._cypher.semantic.types import ANY
@@ -14,7 +14,7 @@ from samyama._cypher.tree import walk
 
 __all__ = ["analyse_command"]
 
-#: An administration command runs without restrictions on the graph of ``system``, so it must have no other expressions.
+#: Administration commands run with full access to ``system``, so no other expressions are allowed.
 CONSTANTS = (ast.Literal, ast.Parameter, ast.MapLiteral, ast.ListLiteral)
 
 
@@ -37,7 +37,7 @@ def analyse_command(queries: Queries, command: ast.Command) -> None:
 
 
 def _show(queries: Queries, command: ast.Show) -> None:
-    shown = SHOWN[command.target]
+    shown = SHOW_COMMANDS[command.target]
     scope = Scope()
     pairs = _yields(queries, command, shown)
     for _, variable in pairs:
@@ -55,18 +55,18 @@ def _show(queries: Queries, command: ast.Show) -> None:
     for clause in command.tail:
         if ended:
             message = "No clause can follow RETURN"
-            queries.analyser.fail(clause, e.BEHIND_RETURN, message)
+            queries.analyser.fail(clause, e.CLAUSE_AFTER_RETURN, message)
         if clause is command.tail[0] and isinstance(clause, ast.Projection) and not clause.items:
             scope.fixed = renamed
         if isinstance(clause, ast.Projection) and clause.is_return and clause.star:
-            _keep_order_of_yield(clause, [variable for _, variable in pairs], scope)
+            _expand_return_star(clause, [variable for _, variable in pairs], scope)
         scope, _ = queries.clause(clause, scope)
         scope.fixed = {}
         ended = isinstance(clause, ast.Projection) and clause.is_return
 
 
-def _keep_order_of_yield(clause: ast.Projection, yielded: list[str], scope: Scope) -> None:
-    """Replaces the star of RETURN. After SHOW, columns are in YIELD order, not sorted by name."""
+def _expand_return_star(clause: ast.Projection, yielded: list[str], scope: Scope) -> None:
+    """Expands ``RETURN *``. After SHOW, columns are in YIELD order, not sorted by name."""
     if scope.names.keys() != set(yielded):
         return
     start, explicit_names = clause.start, {item.name for item in clause.items}
@@ -78,7 +78,7 @@ def _keep_order_of_yield(clause: ast.Projection, yielded: list[str], scope: Scop
     clause.items, clause.star = star_items + clause.items, False
 
 
-def _yields(queries: Queries, command: ast.Show, shown: Shown) -> list[tuple[str, str]]:
+def _yields(queries: Queries, command: ast.Show, shown: ShowCommand) -> list[tuple[str, str]]:
     """Returns the columns to show and their variables. Without YIELD only the first columns are shown."""
     known = tables.columns(shown, queries.analyser.registry)
     if command.yields:

@@ -1,7 +1,7 @@
-"""Replaces NEXT and the operands of a composed query by ordinary clauses, and checks these.
+"""Replaces NEXT and the operands of a composed query with ordinary clauses, and checks them.
 
-The planner and the executor therefore have no code for NEXT, WHEN and braces. The parser cannot do this work,
-because it depends on which variables there are.
+The planner and the executor therefore have no code for NEXT, WHEN and braces. The parser cannot do this work, because
+it depends on the variables in scope.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class Composition:
 
     def __init__(self, queries: Queries) -> None:
         self.queries, self.analyser = queries, queries.analyser
-        self._made_names = 0
+        self._name_count = 0
 
     def next(
         self, clause: ast.Next, before: ast.Clause, scope: Scope, done: list[ast.Clause]
@@ -54,7 +54,7 @@ class Composition:
     def operand(
         self, clause: ast.Operand, scope: Scope, done: list[ast.Clause]
     ) -> tuple[Scope, list[Column]]:
-        """Adds ``CALL (*) { query }``, and a RETURN of its columns if it has some."""
+        """Adds ``CALL (*) { query }``, and a RETURN of its columns if any."""
         if scope.names and not clause.per_row:
             scope = self._pass_all_rows(clause, scope, done)
         self.analyser.replaceable |= {symbol.name for symbol in scope.names.values()}
@@ -93,8 +93,8 @@ class Composition:
 
     def _new_name(self) -> str:
         """Returns a name that no query can contain."""
-        self._made_names += 1
-        return f"\0rows{self._made_names}"
+        self._name_count += 1
+        return f"\0rows{self._name_count}"
 
 
 def _with(at: int, values: dict[str, ast.Expr]) -> ast.Projection:

@@ -15,7 +15,7 @@ from samyama._cypher import errors as e
 from samyama._cypher.errors import Problem, did_you_mean
 from samyama._cypher.parser.atoms import CONCATENATE
 from samyama._cypher.parser.expressions import IS_NORMALIZED, IS_TYPE, MAP_FROM_PAIRS
-from samyama._cypher.replacements import advice_for
+from samyama._cypher.replacements import replacement_hint
 from samyama._cypher.semantic import aggregation, arithmetic
 from samyama._cypher.semantic.scope import Scope, Symbol
 from samyama._cypher.semantic.signatures import BY_NAME, SYNTAX, Function, function_of
@@ -30,7 +30,7 @@ from samyama._cypher.semantic.types import (
     PATH,
     STRING,
     Type,
-    fits,
+    is_compatible,
     join,
     list_of,
     of,
@@ -66,7 +66,7 @@ _HAS_PROPERTIES = of(
     "LOCAL_DATETIME",
     "ZONED_DATETIME",
 )
-#: The executor's version of uuid() with arguments. It gives no new value for each row, so an index can look it up.
+#: The executor's version of uuid() with arguments. It is deterministic, so it can be used in an index seek.
 UUID_OF_PARTS = "uuid of parts"
 #: The executor's version of range() that rejects floats.
 RANGE_OF_INTEGERS = "range of integers"
@@ -93,12 +93,12 @@ class Expressions:
         return self._readers[type(node)](self, node, scope)
 
     def expect(
-        self, node: ast.Expr, scope: Scope, wanted: Type, problem: Problem = e.WRONG_TYPE
+        self, node: ast.Expr, scope: Scope, expected_type: Type, problem: Problem = e.WRONG_TYPE
     ) -> Type:
-        """Resolves an expression, and reports ``problem`` if it cannot have the type ``wanted``."""
+        """Resolves an expression, and reports ``problem`` if it cannot have the type ``expected_type``."""
         found = self.value(node, scope)
-        if not fits(found, wanted):
-            message = f"Type mismatch: expected {wanted} but was {found}"
+        if not is_compatible(found, expected_type):
+            message = f"Type mismatch: expected {expected_type} but was {found}"
             self.analyser.fail(node, problem, message)
         return found
 
@@ -109,12 +109,12 @@ class Expressions:
         else:
             self.expect(node, scope, BOOLEAN)
 
-    def item_of(self, node: ast.Expr, scope: Scope) -> Type:
+    def element_type(self, node: ast.Expr, scope: Scope) -> Type:
         """Resolves a list and returns the type of its elements."""
         return self.expect(node, scope, LIST).item
 
     def local(self, scope: Scope, name: str, kind: Type) -> tuple[Scope, Symbol]:
-        """Returns a scope with one more variable, which hides another variable of the same name."""
+        """Returns a scope with a new local variable, which may shadow an existing one."""
         self.analyser.pass_variables(0, scope.size)
         inner = scope.copy()
         symbol = inner.names[name] = self.analyser.symbol(name, kind)
@@ -146,7 +146,7 @@ class Expressions:
 
     def _property(self, node: ast.Property, scope: Scope) -> Type:
         found = self.value(node.entity, scope)
-        if not fits(found, _HAS_PROPERTIES):
+        if not is_compatible(found, _HAS_PROPERTIES):
             # The TCK expects a TypeError here but, for a path, a SyntaxError.
             problem = e.WRONG_TYPE if found == PATH else e.NO_PROPERTIES
             message = f"Type mismatch: expected Map, Node or Relationship but was {found}"
@@ -194,7 +194,7 @@ class Expressions:
         for operand, found, allowed in zip(
             (node.left, node.right), (left, right), expected, strict=True
         ):
-            if not fits(found, allowed):
+            if not is_compatible(found, allowed):
                 message = f"Type mismatch: expected {allowed} for `{operator}` but was {found}"
                 self.analyser.fail(operand, e.WRONG_TYPE, message)
         return arithmetic.result(operator, left, right)
@@ -244,13 +244,13 @@ class Expressions:
         if function is None:
             if node.name.lower() in ("graph.byname", "graph.byelementid"):
                 message = f"`{node.name}` is only allowed at the first position of a USE clause"
-                self.analyser.fail(node, e.GRAPH_FUNCTION_HERE, message)
+                self.analyser.fail(node, e.MISPLACED_GRAPH_FUNCTION, message)
             names = [
                 *(known.name for known in BY_NAME.values()),
                 *(known.name for known in user_defined.values()),
                 *SYNTAX,
             ]
-            hint = advice_for(node.name) or did_you_mean(node.name, names)
+            hint = replacement_hint(node.name) or did_you_mean(node.name, names)
             message = f"Unknown function '{node.name}'{hint}"
             self.analyser.fail(node, e.UNKNOWN_FUNCTION, message)
         self._check_form(node, function)
@@ -260,7 +260,7 @@ class Expressions:
         else:
             types = [self.value(argument, scope) for argument in node.arguments]
         for index, (argument, found) in enumerate(zip(node.arguments, types, strict=True)):
-            expected = function.wanted(index)
+            expected = function.expected_type(index)
             if (
                 expected == MAP
                 and function.name.startswith("apoc.")
@@ -270,7 +270,7 @@ class Expressions:
                 node.arguments[index] = ast.Call(
                     argument.start, argument.end, "properties", [argument]
                 )
-            elif not fits(found, expected):
+            elif not is_compatible(found, expected):
                 message = f"Type mismatch: {function.name}() expected {expected} but was {found}"
                 self.analyser.fail(argument, e.WRONG_TYPE, message)
         if function.name == "range" and FLOAT in types:
@@ -279,7 +279,7 @@ class Expressions:
             node.name = RANGE_OF_INTEGERS
         if function.name == "uuid" and types:
             node.name = UUID_OF_PARTS
-        return function.result_of(types)
+        return function.result_type(types)
 
     def _check_form(self, node: ast.Call, function: Function) -> None:
         if node.star:
@@ -307,7 +307,7 @@ class Expressions:
     # -------------------------------------------------------------------------------------------- comprehensions
 
     def _list_comprehension(self, node: ast.ListComprehension, scope: Scope) -> Type:
-        item = self.item_of(node.list, scope)
+        item = self.element_type(node.list, scope)
         inner, symbol = self.local(scope, node.variable, item)
         node.variable = symbol.name
         with self.analyser.aggregates("inside a list comprehension"):
@@ -318,7 +318,7 @@ class Expressions:
         return list_of(item)
 
     def _quantifier(self, node: ast.Quantifier, scope: Scope) -> Type:
-        inner, symbol = self.local(scope, node.variable, self.item_of(node.list, scope))
+        inner, symbol = self.local(scope, node.variable, self.element_type(node.list, scope))
         node.variable = symbol.name
         with self.analyser.aggregates(f"inside {node.kind}()"):
             self.predicate(node.where, inner)
@@ -328,7 +328,7 @@ class Expressions:
         initial = self.value(node.initial, scope)
         # The accumulator takes the value of the body, which may have another type.
         inner, accumulator = self.local(scope, node.accumulator, ANY)
-        inner, item = self.local(inner, node.variable, self.item_of(node.list, scope))
+        inner, item = self.local(inner, node.variable, self.element_type(node.list, scope))
         node.accumulator, node.variable = accumulator.name, item.name
         with self.analyser.aggregates("inside reduce()"):
             return join(initial, self.value(node.body, inner))

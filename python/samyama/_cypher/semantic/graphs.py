@@ -1,7 +1,7 @@
 """Determines which graph each part of a statement uses, and checks where USE appears.
 
-A statement on a standard database runs on one graph, whatever it consists of. On a composite database, each query
-after a USE runs on the graph that it names. The enclosing query processes their rows and has no graph.
+A statement on a standard database runs on a single graph. On a composite database, each query after a USE runs on the
+graph that it names. The enclosing query processes their rows and has no graph.
 """
 
 from __future__ import annotations
@@ -26,23 +26,23 @@ _NEEDS_GRAPH = (
 
 
 class UsedGraph(NamedTuple):
-    """A graph that a USE names. ``is_dynamic`` is set if a function does that, whose call is then the name."""
+    """A graph named by USE. With ``is_dynamic``, the name is the text of a function call."""
 
     name: str
     is_dynamic: bool
 
 
 def find_graphs(analyser: Analyser, statement: ast.Statement, composite: str) -> list[UsedGraph]:
-    """Checks every USE of a statement on the composite database of this name, or on a standard one if it is empty.
+    """Checks every USE in a statement. ``composite`` is the composite database's name, or empty for a standard one.
 
-    On a composite database, only the queries that run on another graph keep their USE. On a standard one, none
-    does, and the graphs are returned that have to be the statement's own database.
+    On a composite database, only the queries that run on another graph keep their USE. On a standard one, every USE is
+    removed, and the returned graphs must all be the statement's own database.
     """
     if not composite:
-        return _on_one_graph(analyser.text, statement)
+        return _check_single_graph(analyser.text, statement)
     if isinstance(statement.body, ast.Query):
         statement.database = None
-        _Composite(analyser, composite).outside(statement.body)
+        _Composite(analyser, composite).check_outside_use(statement.body)
     elif isinstance(statement.body, ast.CreateSchema | ast.Drop) and statement.database in (
         None,
         composite,
@@ -51,17 +51,17 @@ def find_graphs(analyser: Analyser, statement: ast.Statement, composite: str) ->
     return []
 
 
-def _on_one_graph(text: str, statement: ast.Statement) -> list[UsedGraph]:
+def _check_single_graph(text: str, statement: ast.Statement) -> list[UsedGraph]:
     found = []
     if isinstance(statement.body, ast.Query):
         if any(part.use is None for part in statement.body.parts):
-            # A part of a UNION without USE means the database of the session, so no other part can choose another one.
+            # A UNION branch without USE runs on the session's database, so the other branches must too.
             statement.database = None
         for part in _queries(statement.body):
             # A USE is dropped only if it names the database to which the statement is sent.
             is_chosen = part is statement.body.parts[0] and statement.database is not None
             if part.use is not None and not (is_chosen and part.use.name == statement.database):
-                found.append(_shown(text, part.use))
+                found.append(_graph_name(text, part.use))
             part.use = None
     return found
 
@@ -70,7 +70,7 @@ def _queries(node: ast.Node) -> Iterator[ast.SingleQuery]:
     return (part for part in walk(node) if isinstance(part, ast.SingleQuery))
 
 
-def _shown(text: str, use: ast.Use) -> UsedGraph:
+def _graph_name(text: str, use: ast.Use) -> UsedGraph:
     name = use.name or text[use.start + len("USE") : use.end].strip()
     return UsedGraph(name, use.name is None)
 
@@ -80,7 +80,7 @@ def _fail_without_graph(analyser: Analyser, node: ast.Node) -> None:
         "Graph access operations are not supported on composite databases;"
         " select a graph with USE first"
     )
-    analyser.fail(node, e.NO_GRAPH_HERE, message)
+    analyser.fail(node, e.NO_GRAPH_SELECTED, message)
 
 
 class _Composite:
@@ -89,11 +89,11 @@ class _Composite:
     def __init__(self, analyser: Analyser, name: str) -> None:
         self.analyser, self.name = analyser, name
 
-    def outside(self, node: ast.Node) -> None:
-        """Checks what runs on no graph."""
+    def check_outside_use(self, node: ast.Node) -> None:
+        """Checks the parts outside any USE."""
         if isinstance(node, ast.SingleQuery) and node.use is not None:
             if node.use.name != self.name:
-                self._inside(node)
+                self._check_inside_use(node)
                 return
             node.use = None
         if isinstance(node, _NEEDS_GRAPH):
@@ -104,10 +104,10 @@ class _Composite:
                 _fail_without_graph(self.analyser, node)
         self._check_batches(node)
         for child in children(node):
-            self.outside(child)
+            self.check_outside_use(child)
 
-    def _inside(self, part: ast.SingleQuery) -> None:
-        """Checks a query that runs on one graph, to its end."""
+    def _check_inside_use(self, part: ast.SingleQuery) -> None:
+        """Checks a query that runs entirely on one graph."""
         for node in walk(part):
             self._check_batches(node)
             if not isinstance(node, ast.SingleQuery) or node.use is None or node is part:
@@ -116,9 +116,9 @@ class _Composite:
             if node.use.name is None or node.use.name != part.use.name:
                 message = (
                     "Nested subqueries must use the same graph as their parent query."
-                    f" Attempted to access graph {_shown(self.analyser.text, node.use).name}"
+                    f" Attempted to access graph {_graph_name(self.analyser.text, node.use).name}"
                 )
-                self.analyser.fail(node.use, e.OTHER_GRAPH_INSIDE, message)
+                self.analyser.fail(node.use, e.NESTED_GRAPH_MISMATCH, message)
 
     def _check_batches(self, node: ast.Node) -> None:
         if isinstance(node, ast.CallSubquery) and node.in_transactions:

@@ -20,8 +20,8 @@ from samyama._cypher.semantic.types import (
     PATH,
     RELATIONSHIP,
     Type,
-    accepting,
-    fits,
+    accepted_type,
+    is_compatible,
     list_of,
 )
 from samyama._cypher.tree import path_parts
@@ -48,7 +48,7 @@ class Patterns:
             for path in paths:
                 if path.selector is not None:
                     message = "A path with SHORTEST or ANY must be the only pattern of its MATCH"
-                    self.analyser.fail(path, e.SEVERAL_SELECTED, message)
+                    self.analyser.fail(path, e.SELECTOR_NOT_ALONE, message)
         for path in paths:
             self._declare(path, scope, before)
         for path in paths:
@@ -58,7 +58,7 @@ class Patterns:
         """Checks SEARCH, which sees the variables from before its MATCH, and declares its score in ``scope``."""
         search.variable = self.analyser.resolve(scope, search.variable, search).name
         with self.analyser.aggregates("in SEARCH; use WITH first"):
-            self.expressions.expect(search.vector, before, accepting("LIST<FLOAT> | VECTOR"))
+            self.expressions.expect(search.vector, before, accepted_type("LIST<FLOAT> | VECTOR"))
             self.expressions.expect(search.limit, Scope(), INTEGER)
             for condition in search.conditions:
                 self.expressions.value(condition.operand, before)
@@ -120,7 +120,7 @@ class Patterns:
         ):
             message = f"Cannot use the same relationship variable `{name}` twice in a pattern"
             self.analyser.fail(
-                self.analyser.name_position(pattern, name), e.SAME_RELATIONSHIP_TWICE, message
+                self.analyser.name_position(pattern, name), e.DUPLICATE_RELATIONSHIP, message
             )
         elif may_repeat and pattern.length and before.find(name) is not None:
             message = f"With REPEATABLE ELEMENTS, the list `{name}` cannot be used in a pattern; compare it in WHERE"
@@ -128,12 +128,10 @@ class Patterns:
         self.check_kind(pattern, name, known, kind)
         pattern.variable = known.name
 
-    def check_kind(self, node: ast.Node, name: str, symbol: Symbol, wanted: Type) -> None:
-        """Reports an error if the variable cannot have the type ``wanted``."""
-        if not fits(symbol.type, wanted):
-            message = (
-                f"Type mismatch: `{name}` is {symbol.type} but is used where {wanted} is expected"
-            )
+    def check_kind(self, node: ast.Node, name: str, symbol: Symbol, expected_type: Type) -> None:
+        """Reports an error if the variable cannot have the type ``expected_type``."""
+        if not is_compatible(symbol.type, expected_type):
+            message = f"Type mismatch: `{name}` is {symbol.type} but is used where {expected_type} is expected"
             self.analyser.fail(self.analyser.name_position(node, name), e.TYPE_CONFLICT, message)
 
     def _declare_groups(self, pattern: ast.Quantified, scope: Scope) -> None:
@@ -151,7 +149,7 @@ class Patterns:
                 self.analyser.analysis.types[inside(groups[name].name)] = single
             elif isinstance(part, ast.RelationshipPattern):
                 message = f"Cannot use the same relationship variable `{name}` twice in a pattern"
-                self.analyser.fail(part, e.SAME_RELATIONSHIP_TWICE, message)
+                self.analyser.fail(part, e.DUPLICATE_RELATIONSHIP, message)
             self.check_kind(part, name, Symbol(name, groups[name].type.item), single)
             part.variable = inside(groups[name].name)
 
@@ -177,8 +175,7 @@ class Patterns:
     def _inside(self, pattern: ast.Quantified, before: Scope) -> Scope:
         """Returns the scope inside a quantified path pattern.
 
-        It has the variables from before the clause, and the pattern's own variables as single
-        values.
+        It has the previously bound variables, and the pattern's own variables as single values.
         """
         inner = before.copy()
         types = self.analyser.analysis.types

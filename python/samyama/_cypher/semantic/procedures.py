@@ -13,10 +13,10 @@ from samyama._cypher import errors as e
 from samyama._cypher.errors import did_you_mean
 from samyama._cypher.parser import parse_expression
 from samyama._cypher.parser.expressions import PROCEDURE_ARGUMENT
-from samyama._cypher.replacements import advice_for
+from samyama._cypher.replacements import replacement_hint
 from samyama._cypher.semantic.projection import Column
 from samyama._cypher.semantic.scope import Scope
-from samyama._cypher.semantic.types import ANY, FLOAT, Type, accepting, fits, parse
+from samyama._cypher.semantic.types import ANY, FLOAT, Type, accepted_type, is_compatible, parse
 
 if TYPE_CHECKING:
     from samyama._cypher.procedures.signature import Field, Procedure
@@ -32,18 +32,18 @@ class Calls:
         self.queries, self.analyser = queries, queries.analyser
 
     def call(
-        self, clause: ast.ProcedureCall, scope: Scope, *, is_alone: bool
+        self, clause: ast.ProcedureCall, scope: Scope, *, is_standalone: bool
     ) -> tuple[Scope, list[Column]]:
         """Checks a call. Returns the scope after the clause and the columns.
 
-        ``is_alone`` means that the call is the whole statement.
+        ``is_standalone`` means that the call is the whole statement.
         """
         procedure = self._find(clause)
         if procedure.is_write and self.analyser.no_writes:
             message = f"{self.analyser.no_writes} cannot contain updating clauses"
             self.analyser.fail(clause, e.WRITE_IN_EXPRESSION, message)
-        self._arguments(clause, procedure, scope, is_alone=is_alone)
-        yields = self._yields(clause, procedure, is_alone=is_alone)
+        self._arguments(clause, procedure, scope, is_standalone=is_standalone)
+        yields = self._yields(clause, procedure, is_standalone=is_standalone)
         types = {column.name: column.type for column in procedure.columns}
         scope = scope.copy()
         columns: list[Column] = []
@@ -59,7 +59,7 @@ class Calls:
         ]
         clause.star = False
         if clause.where is not None:
-            if is_alone:
+            if is_standalone:
                 message = "A standalone CALL cannot have WHERE; add RETURN after it"
                 self.analyser.fail(clause, e.NO_END, message)
             with self.analyser.aggregates("in WHERE; use WITH first"):
@@ -69,7 +69,7 @@ class Calls:
     def _find(self, clause: ast.ProcedureCall) -> Procedure:
         procedure = self.analyser.registry.find(clause.name)
         if procedure is None:
-            hint = advice_for(clause.name) or did_you_mean(
+            hint = replacement_hint(clause.name) or did_you_mean(
                 clause.name, self.analyser.registry.names()
             )
             message = (
@@ -80,10 +80,12 @@ class Calls:
         return procedure
 
     def _arguments(
-        self, clause: ast.ProcedureCall, procedure: Procedure, scope: Scope, *, is_alone: bool
+        self, clause: ast.ProcedureCall, procedure: Procedure, scope: Scope, *, is_standalone: bool
     ) -> None:
         if clause.arguments is None:
-            clause.arguments = self._implicit(clause, procedure, is_alone=is_alone)
+            clause.arguments = self._implicit_arguments(
+                clause, procedure, is_standalone=is_standalone
+            )
         arguments = clause.arguments
         min_arity, max_arity = procedure.required, len(procedure.arguments)
         with self.analyser.aggregates("as the argument of a procedure; use WITH first"):
@@ -95,21 +97,21 @@ class Calls:
             self.analyser.fail(clause, e.WRONG_ARGUMENT_COUNT, message)
         checked: list[ast.Expr] = []
         for node, found, argument in zip(arguments, types, procedure.arguments, strict=False):
-            checked.append(self._checked(node, found, argument, procedure))
+            checked.append(self._check_argument(node, found, argument, procedure))
         clause.arguments = checked
         for argument in procedure.arguments[len(arguments) :]:
             assert argument.default is not None, "an optional argument has a default"
             clause.arguments.append(parse_expression(argument.default))
 
-    def _checked(
+    def _check_argument(
         self, node: ast.Expr, found: Type, argument: Field, procedure: Procedure
     ) -> ast.Expr:
         """Checks the type of an argument, and returns it.
 
         Unless the type is known to match, the result is a call that checks the value at run time.
         """
-        accepted = accepting(argument.type)
-        if not fits(found, accepted):
+        accepted = accepted_type(argument.type)
+        if not is_compatible(found, accepted):
             message = (
                 f"Type mismatch: {procedure.name} expected {accepted} for `{argument.name}`"
                 f" but was {found}"
@@ -124,11 +126,11 @@ class Calls:
         literals: list[ast.Expr] = [ast.Literal(node.start, node.end, word) for word in words]
         return ast.Call(node.start, node.end, PROCEDURE_ARGUMENT, [node, *literals])
 
-    def _implicit(
-        self, clause: ast.ProcedureCall, procedure: Procedure, *, is_alone: bool
+    def _implicit_arguments(
+        self, clause: ast.ProcedureCall, procedure: Procedure, *, is_standalone: bool
     ) -> list[ast.Expr]:
         """Returns the arguments of a call without parentheses: the parameters with the same names."""
-        if not is_alone or clause.yields is not None:
+        if not is_standalone or clause.yields is not None:
             message = "A procedure call inside a query needs its arguments in parentheses"
             self.analyser.fail(clause, e.NO_PARENTHESES, message)
         known = self.analyser.parameters
@@ -143,12 +145,12 @@ class Calls:
         return arguments
 
     def _yields(
-        self, clause: ast.ProcedureCall, procedure: Procedure, *, is_alone: bool
+        self, clause: ast.ProcedureCall, procedure: Procedure, *, is_standalone: bool
     ) -> list[tuple[str, str]]:
         """Returns the columns that are used, each with its variable."""
         all_columns = [(name, name) for name in procedure.column_names]
         if clause.star:
-            if not is_alone:
+            if not is_standalone:
                 message = "YIELD * can only be used in a standalone CALL"
                 self.analyser.fail(clause, e.YIELD_STAR_INSIDE, message)
             return all_columns
@@ -157,7 +159,7 @@ class Calls:
                 message = f"{procedure.name} has no columns: it cannot have YIELD"
                 self.analyser.fail(clause, e.YIELD_OF_VOID, message)
             return clause.yields
-        if all_columns and not is_alone:
+        if all_columns and not is_standalone:
             columns = ", ".join(procedure.column_names)
             message = f"{procedure.name} returns columns; select them with YIELD: {columns}"
             self.analyser.fail(clause, e.YIELD_MISSING, message)

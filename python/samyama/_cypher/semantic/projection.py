@@ -1,4 +1,4 @@
-"""Checks WITH and RETURN: which variables they pass on, what ORDER BY and WHERE can use, and how rows are grouped.
+"""Checks WITH and RETURN: which variables they pass on, the scope of ORDER BY and WHERE, and how rows are grouped.
 
 ``*`` is replaced by the variables it stands for. If an expression in ORDER BY is also projected, it
 is replaced by the projected variable. The same happens in WHERE if the old variables are not
@@ -27,8 +27,7 @@ __all__ = ["Column", "Projections"]
 Column = tuple[str, Symbol]
 
 
-#: Inside these expressions a variable may have the name of a column without being it, so they stay
-#: unchanged.
+#: These expressions can shadow a column name, so they are not rewritten.
 _OWN_VARIABLES = (
     ast.ListComprehension,
     ast.Quantifier,
@@ -40,14 +39,14 @@ _OWN_VARIABLES = (
 
 @dataclass(slots=True)
 class _Shape:
-    """What the checks of one projection share."""
+    """State shared by the checks of one projection."""
 
     clause: ast.Projection
     #: The projection contains an aggregate.
     is_grouped: bool
-    #: The items by their signatures, as the user wrote them.
+    #: The items by their signatures, as written.
     written: dict[Any, ast.Item]
-    #: The names that the clause gives a new meaning.
+    #: The names that the clause rebinds.
     rebound: set[str]
 
     @property
@@ -61,7 +60,7 @@ class _Shape:
 
 
 def _pin_significant_literals(clause: ast.Projection) -> None:
-    """Keeps a plan from being shared if the values of literals decide which variable a name means.
+    """Prevents plan reuse if name resolution depends on literal values.
 
     After ``RETURN 2 - x AS x``, ``ORDER BY 2 - x`` repeats the item and means the old ``x``, unlike ``ORDER BY 5 - x``.
     """
@@ -87,7 +86,7 @@ class Projections:
 
     def project(self, clause: ast.Projection, scope: Scope) -> tuple[Scope, list[Column]]:
         """Checks a projection. Returns the scope after the clause and the columns, in order."""
-        self._spell_out(clause, scope)
+        self._expand_star(clause, scope)
         self._check_names(clause)
         grouped = any(aggregation.find_aggregate(item.expression) for item in clause.items)
         is_looked_up = clause.order or clause.where is not None
@@ -102,28 +101,30 @@ class Projections:
             _pin_significant_literals(clause)
         columns = self._items(shape, scope)
         names = {item.name: symbol for item, (_, symbol) in zip(clause.items, columns, strict=True)}
-        sorted_in = self._order_by_scope(shape, scope, names)
-        self._order(shape, sorted_in)
+        order_scope = self._order_by_scope(shape, scope, names)
+        self._order(shape, order_scope)
         self._count(clause.skip, "SKIP")
         self._count(clause.limit, "LIMIT")
         if clause.where is not None:
-            self._where(shape, sorted_in)
+            self._where(shape, order_scope)
         for item in clause.items:
             if not clause.is_return and not item.aliased:
                 message = "An expression in WITH must be aliased (use AS)"
                 self.analyser.fail(item, e.NO_ALIAS, message)
         for item, (_, symbol) in zip(clause.items, columns, strict=True):
             item.name = symbol.name
-        reason = f"is not visible after the WITH{self.analyser.place(clause)}; add it to that WITH"
+        reason = (
+            f"is not visible after the WITH{self.analyser.location(clause)}; add it to that WITH"
+        )
         return scope.after_projection(names, e.UNDEFINED_VARIABLE, reason), columns
 
     # ---------------------------------------------------------------------------------------------------- items
 
-    def _spell_out(self, clause: ast.Projection, scope: Scope) -> None:
-        """Replaces ``*`` by all variables of the scope, except those whose names the other items take."""
+    def _expand_star(self, clause: ast.Projection, scope: Scope) -> None:
+        """Expands ``*`` to all variables in scope, except those that other items rebind."""
         if not clause.star:
             return
-        # In a branch of WHEN, `*` does not stand for the incoming variables, although it would seem so.
+        # In a WHEN branch, `*` does not include the incoming variables.
         is_branch = any(symbol.name in self.analyser.replaceable for symbol in scope.fixed.values())
         if not scope.names and (is_branch or not clause.items) and clause.is_return:
             message = "RETURN * is not allowed when there are no variables in scope"
@@ -149,7 +150,7 @@ class Projections:
                 message = (
                     f"Multiple result columns with the same name `{item.name}` are not supported"
                 )
-                self.analyser.fail(item, e.SAME_COLUMN_TWICE, message)
+                self.analyser.fail(item, e.DUPLICATE_COLUMN, message)
             seen.add(item.name)
 
     def _items(self, shape: _Shape, scope: Scope) -> list[Column]:
@@ -189,8 +190,7 @@ class Projections:
             for item in items
             if aggregation.is_simple_key(item.expression)
         }
-        # Variables from outside a subquery have the same value for all its rows, so they can appear beside an
-        # aggregate.
+        # Outer variables are constant within a subquery, so they can appear alongside an aggregate.
         outside = {symbol.name for symbol in scope.names.values()}
         for item in mixed:
             aggregation.check_outside_aggregates(self.analyser, item.expression, keys, outside)
@@ -208,18 +208,18 @@ class Projections:
         reason = f"is not visible after a {shape.word} with {what}, which does not project it"
         return scope.after_projection(names, e.INACCESSIBLE_VARIABLE, reason)
 
-    def _order(self, shape: _Shape, sorted_in: Scope) -> None:
+    def _order(self, shape: _Shape, order_scope: Scope) -> None:
         for item in shape.clause.order:
             aggregate = aggregation.find_aggregate(item.expression)
             if aggregate is not None and not shape.is_grouped:
                 message = f"{aggregate.name}() cannot be used in ORDER BY: the {shape.word} has no aggregate"
-                self.analyser.fail(aggregate, e.AGGREGATE_HERE, message)
+                self.analyser.fail(aggregate, e.MISPLACED_AGGREGATE, message)
             strict = aggregate is not None
-            item.expression = self._projected(shape, item.expression, strict=strict)
-            self._check_left_over(shape, item.expression, sorted_in)
-            self.expressions.value(item.expression, sorted_in)
+            item.expression = self._substitute_projected(shape, item.expression, strict=strict)
+            self._reject_unprojected(shape, item.expression, order_scope)
+            self.expressions.value(item.expression, order_scope)
 
-    def _check_left_over(self, shape: _Shape, node: ast.Expr, sorted_in: Scope) -> None:
+    def _reject_unprojected(self, shape: _Shape, node: ast.Expr, order_scope: Scope) -> None:
         """Rejects an aggregate in ORDER BY that is not projected.
 
         An unknown variable inside it is reported first, because that is the more useful error.
@@ -228,14 +228,14 @@ class Projections:
         if aggregate is None:
             return
         for argument in aggregate.arguments:
-            self.expressions.value(argument, sorted_in)
+            self.expressions.value(argument, order_scope)
         message = f"{aggregate.name}() in ORDER BY must also appear in the {shape.word}"
         self.analyser.fail(aggregate, e.AGGREGATE_NOT_PROJECTED, message)
 
-    def _projected(
+    def _substitute_projected(
         self, shape: _Shape, node: ast.Expr, *, strict: bool, prefers_new: bool = False
     ) -> ast.Expr:
-        """Replaces every part of an expression that is also projected by the projected variable.
+        """Replaces every part of an expression that is also projected with the projected variable.
 
         ``strict`` is set for an expression with an aggregate. Only variables, properties and aggregates can appear
         there. With ``prefers_new``, a part that uses a name which the clause rebinds is not replaced, because the
@@ -252,8 +252,7 @@ class Projections:
                 isinstance(inner, ast.Variable) and inner.name in rebound for inner in walk(part)
             ):
                 return part if isinstance(part, _OWN_VARIABLES) else None
-            # The variables in the item have their unique names already, but ``part`` is still as
-            # the user wrote it.
+            # The variables in the item have their unique names already, but ``part`` is still as written.
             if strict and not (
                 aggregation.is_simple_key(part) or aggregation.find_aggregate(part)  # type: ignore[arg-type]
             ):
@@ -268,7 +267,7 @@ class Projections:
         assert isinstance(found, ast.Expr), "rewriting an expression yields an expression"
         return found
 
-    def _where(self, shape: _Shape, sorted_in: Scope) -> None:
+    def _where(self, shape: _Shape, order_scope: Scope) -> None:
         where = shape.clause.where
         assert where is not None, "checked by the caller"
         with self.analyser.aggregates("in WHERE: project it with an alias first, and use that"):
@@ -277,9 +276,9 @@ class Projections:
                 with aggregation.argument(self.analyser, aggregate):
                     pass
             if shape.hides:
-                where = self._projected(shape, where, strict=False, prefers_new=True)
+                where = self._substitute_projected(shape, where, strict=False, prefers_new=True)
                 shape.clause.where = where
-            self.expressions.predicate(where, sorted_in)
+            self.expressions.predicate(where, order_scope)
 
     def _count(self, node: ast.Expr | None, word: str) -> None:
         """Checks SKIP or LIMIT. It must be an integer that does not depend on a row, and not a negative literal."""

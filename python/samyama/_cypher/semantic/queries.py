@@ -26,7 +26,7 @@ WRITES = (ast.Create, ast.Merge, ast.Set, ast.Delete, ast.Foreach)
 
 
 class Queries:
-    """The entry point of the analysis of queries. Its modules reach each other through it."""
+    """The entry point for query analysis. The clause checkers reach each other through it."""
 
     def __init__(self, analyser: Analyser) -> None:
         self.analyser = analyser
@@ -43,8 +43,8 @@ class Queries:
     ) -> list[Column]:
         """Checks all parts of a query, which begins with the variables of ``scope``, and returns its columns.
 
-        ``top`` means that the query is the statement itself. ``needs_end`` means that it must end
-        with RETURN, FINISH or a clause that writes, as a statement must.
+        ``top`` means that the query is the statement itself. ``needs_end`` means that it must end with RETURN, FINISH
+        or a write clause, as a statement must.
         """
         parts = [
             self.single(part, scope.copy(), top=top and len(query.parts) == 1, needs_end=needs_end)
@@ -57,21 +57,21 @@ class Queries:
     ) -> list[Column]:
         """Checks one part of a query and returns its columns."""
         columns: list[Column] = []
-        ended_by, done, last = "", list[ast.Clause](), len(part.clauses) - 1
+        terminator, done, last = "", list[ast.Clause](), len(part.clauses) - 1
         # USE precedes the first clause, or follows an importing WITH.
         use_at = int(part.use is not None and part.use.start > part.clauses[0].start)
         for at, clause in enumerate(part.clauses):
             if at == use_at:
                 self._graph(part, scope)
             if isinstance(clause, ast.Next):
-                scope, ended_by = (
+                scope, terminator = (
                     self.composition.next(clause, part.clauses[at - 1], scope, done),
                     "",
                 )
                 continue
-            if ended_by:
-                message = f"No clause can follow {ended_by}; use WITH to continue"
-                self.analyser.fail(clause, e.BEHIND_RETURN, message)
+            if terminator:
+                message = f"No clause can follow {terminator}; use WITH to continue"
+                self.analyser.fail(clause, e.CLAUSE_AFTER_RETURN, message)
             is_standalone = top and last == 0
             # Scripts have thousands of CREATE clauses, which keep no such list.
             if not isinstance(clause, ast.Create):
@@ -80,21 +80,21 @@ class Queries:
             before = scope.names
             if isinstance(clause, ast.Operand):
                 scope, columns = self.composition.operand(clause, scope, done)
-                ended_by = "RETURN" if columns else "FINISH"
+                terminator = "RETURN" if columns else "FINISH"
                 if at == last and not (columns or needs_end):
-                    # It passes on every row, whatever its parts have found.
+                    # It would forward every row, whether or not its parts match.
                     message = "In EXISTS, COUNT or COLLECT, the parts of a composed query must end with RETURN"
                     self.analyser.fail(clause, e.NO_END, message)
                 continue
-            scope, columns = self.clause(clause, scope, is_alone=is_standalone, top=top)
+            scope, columns = self.clause(clause, scope, is_standalone=is_standalone, top=top)
             done.append(clause)
-            ended_by = _ends_by(clause)
+            terminator = _terminator(clause)
             must_end = needs_end if at == last else isinstance(part.clauses[at + 1], ast.Next)
-            if must_end and not ended_by:
+            if must_end and not terminator:
                 adds_variables = len(scope.names) > len(before)
-                self._check_end(clause, brings=adds_variables, is_alone=is_standalone)
+                self._check_end(clause, brings=adds_variables, is_standalone=is_standalone)
         part.clauses = done
-        return columns if ended_by == "RETURN" or (top and last == 0) else []
+        return columns if terminator == "RETURN" or (top and last == 0) else []
 
     def _graph(self, part: ast.SingleQuery, scope: Scope) -> None:
         """Checks the argument of a function that names the graph."""
@@ -102,23 +102,22 @@ class Queries:
             with self.analyser.aggregates("in USE"):
                 self.expressions.expect(part.use.argument, scope, STRING)
 
-    def _check_end(self, clause: ast.Clause, *, brings: bool, is_alone: bool) -> None:
+    def _check_end(self, clause: ast.Clause, *, brings: bool, is_standalone: bool) -> None:
         """Rejects a last clause that neither returns nor changes anything.
 
-        A CALL without columns is accepted as the last clause, and a call of a procedure that is the
-        whole statement.
+        A CALL without columns and a standalone procedure call are accepted.
         """
         is_call = isinstance(clause, ast.ProcedureCall | ast.CallSubquery)
         if isinstance(clause, WRITES) or (is_call and not brings):
             return
-        if is_alone and isinstance(clause, ast.ProcedureCall):
+        if is_standalone and isinstance(clause, ast.ProcedureCall):
             return
         what = "a CALL that yields columns" if is_call else "this clause"
         message = f"A query cannot end with {what}; it needs RETURN, FINISH or an updating clause"
         self.analyser.fail(clause, e.NO_END, message)
 
     def clause(
-        self, clause: ast.Clause, scope: Scope, *, is_alone: bool = False, top: bool = False
+        self, clause: ast.Clause, scope: Scope, *, is_standalone: bool = False, top: bool = False
     ) -> tuple[Scope, list[Column]]:
         """Checks a clause. Returns the scope after it, and the columns that it returns if it is the last one."""
         match clause:
@@ -134,7 +133,7 @@ class Queries:
                 clause.variable = symbol.name
                 return scope, []
             case ast.ProcedureCall():
-                return self.calls.call(clause, scope, is_alone=is_alone)
+                return self.calls.call(clause, scope, is_standalone=is_standalone)
             case ast.CallSubquery():
                 return self.subqueries.call(clause, scope, top=top), []
             case ast.LoadCsv():
@@ -170,7 +169,7 @@ class Queries:
         return scope
 
     def _union(self, query: ast.Query, parts: list[list[Column]]) -> list[Column]:
-        """Returns the columns of a UNION, and puts those of each part into the order of the first."""
+        """Returns a UNION's columns, reordering each part's columns to match the first."""
         names = [name for name, _ in parts[0]]
         for part, columns in zip(query.parts, parts, strict=True):
             part_names, last = [name for name, _ in columns], part.clauses[-1]
@@ -185,7 +184,7 @@ class Queries:
                     "All parts of a UNION must have the same columns (in the same order after USE):"
                     f" the first has {expected}, this one has {found}"
                 )
-                self.analyser.fail(part, e.OTHER_COLUMNS, message)
+                self.analyser.fail(part, e.COLUMN_MISMATCH, message)
         if len(set(query.all)) > 1:
             message = "UNION and UNION ALL cannot be mixed in one query; put one of them in braces"
             self.analyser.fail(query, e.MIXED_UNION, message)
@@ -196,7 +195,7 @@ class Queries:
         ]
 
 
-def _ends_by(clause: ast.Clause) -> str:
+def _terminator(clause: ast.Clause) -> str:
     """Returns RETURN or FINISH if nothing can follow the clause, else an empty string."""
     if isinstance(clause, ast.Projection) and clause.is_return:
         return "RETURN"

@@ -1,9 +1,8 @@
 """Scopes: the variables that a clause can use, and the unique name of each variable.
 
-The first variable with a name keeps it. Each further variable with the same name gets a number
-after a character that no query can contain. So after the analysis, equal names mean the same
-variable, and no later module needs the rules of visibility any more. :func:`shown` returns the name
-that the user wrote.
+The first variable with a name keeps it. Each later variable with the same name gets a number after a character that no
+query can contain. So after the analysis, equal names mean the same variable, and no later module needs scoping rules.
+:func:`display_name` returns the name that the user wrote.
 """
 
 from __future__ import annotations
@@ -15,9 +14,9 @@ from typing import NamedTuple
 from samyama._cypher.errors import Problem
 from samyama._cypher.semantic.types import Type
 
-__all__ = ["INSIDE", "Scope", "Symbol", "inside", "shown"]
+__all__ = ["INSIDE", "Scope", "Symbol", "inside", "display_name"]
 
-# Separates a name from what the analysis added to it.
+# Separates a name from its generated suffix.
 _MARK = "\0"
 #: Marks the variable of a quantified path pattern inside the pattern, where it is a single value
 #: and not a list.
@@ -25,12 +24,12 @@ INSIDE = _MARK + "inside"
 
 
 def numbered(name: str, number: int) -> str:
-    """Returns the unique name of a further variable with this name."""
+    """Returns a unique name for another variable with this name."""
     return f"{name}{_MARK}{number}"
 
 
-def shown(name: str) -> str:
-    """Returns the name as the user wrote it."""
+def display_name(name: str) -> str:
+    """Returns the name as written."""
     return name.split(_MARK, 1)[0]
 
 
@@ -50,9 +49,8 @@ class Symbol(NamedTuple):
 class Scope:
     """The variables at one point in a statement, by the name that the user wrote.
 
-    ``names`` holds the variables that the next WITH can hide. ``fixed`` holds the variables from
-    outside a subquery. They stay visible after every WITH in the subquery, and no other variable
-    can have their name.
+    ``names`` holds the variables that the next WITH can hide. ``fixed`` holds the outer variables. They stay visible
+    after every WITH in the subquery, and no other variable can have their name.
 
     ``hidden`` holds names that exist but are not visible. For each there is an error to report, and
     the rest of a sentence that begins with the name.
@@ -77,15 +75,15 @@ class Scope:
     def copy(self) -> Scope:
         return Scope(dict(self.names), self.fixed, self.hidden)
 
-    def after_projection(self, names: dict[str, Symbol], problem: Problem, why: str) -> Scope:
+    def after_projection(self, names: dict[str, Symbol], problem: Problem, reason: str) -> Scope:
         """Returns the scope after a clause that passes on only ``names``."""
-        dropped = {name: (problem, why) for name in self.names if name not in names}
+        dropped = {name: (problem, reason) for name in self.names if name not in names}
         hidden = {n: c for n, c in self.hidden.items() if n not in names}
         return Scope(names, self.fixed, hidden | dropped)
 
-    def without(self, names: Iterable[str | None], problem: Problem, why: str) -> Scope:
+    def without(self, names: Iterable[str | None], problem: Problem, reason: str) -> Scope:
         """Returns this scope with a better explanation for names that are not visible in it."""
-        hidden = {name: (problem, why) for name in names if name is not None}
+        hidden = {name: (problem, reason) for name in names if name is not None}
         return Scope(self.names, self.fixed, self.hidden | hidden)
 
     def enclosing(self) -> Scope:

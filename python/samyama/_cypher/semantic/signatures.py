@@ -3,14 +3,12 @@
 The semantic analysis checks calls against this table. SHOW FUNCTIONS and the reference page print
 it, and a test compares it with the functions that the executor implements.
 
-Each function is one line: ``name | category | arguments | result | description``. An argument that
-can be left out has its default value. A sixth cell says when a call with the same arguments can
-give another value (:class:`Varies`), and what the function reads of the graph when its argument is
-an entity (:class:`Reads`). The planner moves a call, shares its result or looks it up in an index
-only if the value is the same for every row, and separates a call that reads from a clause that
-writes.
+Each function is one line: ``name | category | arguments | result | description``. An argument that is optional has its
+default value. A sixth cell gives the volatility (:class:`Volatility`), and what the function reads of the graph when
+its argument is an entity (:class:`Reads`). The planner moves a call, shares its result or looks it up in an index only
+if the value is the same for every row, and separates a call that reads from a write clause.
 
-The functions in the folder ``functions`` have a body in Cypher, which the planner inlines at each call.
+The functions in the ``functions`` directory have a body in Cypher, which the planner inlines at each call.
 """
 
 from __future__ import annotations
@@ -20,9 +18,9 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from pathlib import Path
 
-from samyama._cypher.definitions import definitions_in
+from samyama._cypher.definitions import read_definitions
 from samyama._cypher.procedures.signature import Procedure
-from samyama._cypher.semantic.types import ANY, LIST, NUMBER, Type, accepting, list_of, parse
+from samyama._cypher.semantic.types import ANY, LIST, NUMBER, Type, accepted_type, list_of, parse
 
 __all__ = [
     "AGGREGATES",
@@ -35,7 +33,7 @@ __all__ = [
     "Argument",
     "Function",
     "Reads",
-    "Varies",
+    "Volatility",
     "find",
     "function_of",
 ]
@@ -43,9 +41,9 @@ __all__ = [
 _TABLE = r"""
 avg | Aggregating | input :: INTEGER, FLOAT or DURATION | INTEGER, FLOAT or DURATION | Average of values.
 collect | Aggregating | input :: ANY | LIST<ANY> | List of all values that are not null.
-count | Aggregating | input :: ANY | INTEGER | Number of values that are not null; count(*) of rows.
-max | Aggregating | input :: ANY | ANY | Greatest value, by the order of ORDER BY.
-min | Aggregating | input :: ANY | ANY | Least value, by the order of ORDER BY.
+count | Aggregating | input :: ANY | INTEGER | Number of values that are not null; count(*) counts rows.
+max | Aggregating | input :: ANY | ANY | Greatest value, using ORDER BY ordering.
+min | Aggregating | input :: ANY | ANY | Least value, using ORDER BY ordering.
 percentileCont | Aggregating | input :: FLOAT, percentile :: FLOAT | FLOAT | Percentile, with linear interpolation.
 percentileDisc | Aggregating | input :: FLOAT, percentile :: FLOAT | FLOAT | Percentile, the nearest value.
 stDev | Aggregating | input :: FLOAT | FLOAT | Standard deviation of a sample.
@@ -60,7 +58,7 @@ apoc.coll.min | List | values :: LIST<ANY> | ANY | Least value that is not null.
 apoc.coll.pairs | List | list :: LIST<ANY> | LIST<ANY> | Pairs each element with the next; the last with null.
 apoc.coll.pairsMin | List | list :: LIST<ANY> | LIST<ANY> | Pairs each element with the next.
 apoc.coll.removeAll | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | The first list without the elements of the second.
-apoc.coll.sort | List | coll :: LIST<ANY> | LIST<ANY> | Sorted by the order of ORDER BY.
+apoc.coll.sort | List | coll :: LIST<ANY> | LIST<ANY> | Sorted using ORDER BY ordering.
 apoc.coll.subtract | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | Distinct elements of the first list that are not in the second.
 apoc.coll.sum | List | coll :: LIST<ANY> | FLOAT | Sum of numbers; null for an empty list.
 apoc.coll.union | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | Distinct elements that are in either list.
@@ -84,8 +82,8 @@ log | Logarithmic | input :: FLOAT | FLOAT | Natural logarithm.
 log10 | Logarithmic | input :: FLOAT | FLOAT | Common logarithm.
 sqrt | Logarithmic | input :: FLOAT | FLOAT | Square root.
 abs | Numeric | input :: INTEGER or FLOAT | INTEGER or FLOAT | Absolute value.
-ceil | Numeric | input :: FLOAT | FLOAT | Smallest whole number that is not less.
-floor | Numeric | input :: FLOAT | FLOAT | Largest whole number that is not greater.
+ceil | Numeric | input :: FLOAT | FLOAT | Rounds up.
+floor | Numeric | input :: FLOAT | FLOAT | Rounds down.
 isNaN | Numeric | input :: INTEGER or FLOAT | BOOLEAN | Whether it is not a number.
 rand | Numeric | | FLOAT | Random number from 0 up to 1. | ROW
 round | Numeric | value :: FLOAT, precision = 0 :: INTEGER or FLOAT, mode = 'HALF_UP' :: STRING | FLOAT | Rounded.
@@ -112,7 +110,7 @@ apoc.map.setKey | Scalar | map :: MAP, key :: STRING, value :: ANY | MAP | The m
 apoc.node.degree | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of relationships, of those types and directions: 'KNOWS>\|<LIKES'. | RELATIONSHIPS
 apoc.node.degree.in | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of incoming relationships. | RELATIONSHIPS
 apoc.node.degree.out | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of outgoing relationships. | RELATIONSHIPS
-apoc.map.clean | Scalar | map :: MAP, keys :: LIST<STRING>, values :: LIST<ANY> | MAP | Without nulls and without those keys and values.
+apoc.map.clean | Scalar | map :: MAP, keys :: LIST<STRING>, values :: LIST<ANY> | MAP | Removes nulls and the given keys and values.
 elementId | Scalar | input :: NODE or RELATIONSHIP | STRING | The element id.
 endNode | Scalar | input :: RELATIONSHIP | NODE | The end node.
 head | Scalar | list :: LIST<ANY> | ANY | The first element.
@@ -145,8 +143,8 @@ point.withinBBox | Spatial | point :: POINT, lowerLeft :: POINT, upperRight :: P
 apoc.text.join | String | texts :: LIST<ANY>, delimiter :: STRING | STRING | Joins strings with a delimiter.
 gds.util.asNode | Scalar | nodeId :: INTEGER \| FLOAT | NODE | The node with an id, or null. | LABELS
 apoc.number.format | String | number :: ANY, pattern = '' :: STRING, language = '' :: STRING | STRING | Formats a number with a pattern such as `#,##0.00`, with the separators of a language such as `de`.
-apoc.number.parseFloat | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | FLOAT | The number at the start of a string in that form, or null.
-apoc.number.parseInt | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | INTEGER | The same, without the fraction.
+apoc.number.parseFloat | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | FLOAT | Parses a formatted number at the start of a string, or returns null.
+apoc.number.parseInt | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | INTEGER | Like apoc.number.parseFloat, truncated to an integer.
 apoc.text.base64Decode | String | text :: STRING | STRING | Decodes Base64.
 apoc.text.base64Encode | String | text :: STRING | STRING | Encodes as Base64.
 apoc.text.base64UrlDecode | String | url :: STRING | STRING | Decodes URL-safe Base64.
@@ -155,9 +153,9 @@ apoc.text.charAt | String | text :: STRING, index :: INTEGER | INTEGER | The cod
 apoc.text.code | String | codepoint :: INTEGER | STRING | The character with a code point up to 65535.
 apoc.text.distance | String | text1 :: STRING, text2 :: STRING | INTEGER | The Levenshtein distance.
 apoc.text.format | String | text :: STRING, params :: LIST<ANY> | STRING | Fills in %s, %d, %f, %x and %b as Java does.
-apoc.text.jaroWinklerDistance | String | text1 :: STRING, text2 :: STRING | FLOAT | From 0 for equal strings to 1.
-apoc.text.regexGroups | String | text :: STRING, regex :: STRING | LIST<ANY> | For each match, the list of itself and its groups.
-apoc.text.replace | String | text :: STRING, regex :: STRING, replacement :: STRING | STRING | Each match replaced; $1 stands for a group.
+apoc.text.jaroWinklerDistance | String | text1 :: STRING, text2 :: STRING | FLOAT | Jaro-Winkler distance, from 0 (equal) to 1.
+apoc.text.regexGroups | String | text :: STRING, regex :: STRING | LIST<ANY> | For each match, a list of the matched string and its groups.
+apoc.text.replace | String | text :: STRING, regex :: STRING, replacement :: STRING | STRING | Replaces each match; $1 refers to a group.
 apoc.text.split | String | text :: STRING, regex :: STRING, limit = 0 :: INTEGER | LIST<STRING> | The parts between the matches.
 apoc.text.urldecode | String | text :: STRING | STRING | Decodes a URL-encoded string.
 apoc.text.urlencode | String | text :: STRING | STRING | URL-encodes a string.
@@ -166,21 +164,21 @@ apoc.util.sha1 | String | values :: LIST<ANY> | STRING | SHA-1 of the joined val
 apoc.util.sha256 | String | values :: LIST<ANY> | STRING | SHA-256 of the joined values, in hexadecimal.
 apoc.util.sha384 | String | values :: LIST<ANY> | STRING | SHA-384 of the joined values, in hexadecimal.
 apoc.util.sha512 | String | values :: LIST<ANY> | STRING | SHA-512 of the joined values, in hexadecimal.
-btrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Without those characters at both ends.
+btrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Trims the characters from both ends.
 left | String | original :: STRING, length :: INTEGER | STRING | The first characters.
 lower | String | original :: STRING | STRING | In lower case.
-ltrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Without those characters at the beginning.
+ltrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Trims the characters from the start.
 normalize | String | input :: STRING, normalForm = NFC :: STRING | STRING | Applies Unicode normalization: NFC, NFD, NFKC or NFKD.
-replace | String | original :: STRING, search :: STRING, replacement :: STRING, limit = -1 :: INTEGER | STRING | Each occurrence replaced.
+replace | String | original :: STRING, search :: STRING, replacement :: STRING, limit = -1 :: INTEGER | STRING | Replaces each occurrence.
 right | String | original :: STRING, length :: INTEGER | STRING | The last characters.
-rtrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Without those characters at the end.
+rtrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Trims the characters from the end.
 split | String | original :: STRING, delimiter :: STRING or LIST<STRING> | LIST<STRING> | Parts between delimiters.
-substring | String | original :: STRING, start :: INTEGER, length = null :: INTEGER | STRING | A part, counted from 0.
+substring | String | original :: STRING, start :: INTEGER, length = null :: INTEGER | STRING | A substring; the start is zero-based.
 toLower | String | input :: STRING | STRING | In lower case.
 toString | String | input :: ANY | STRING | Converts to String.
 toStringOrNull | String | input :: ANY | STRING | Converts to String, or null.
 toUpper | String | input :: STRING | STRING | In upper case.
-trim | String | original :: STRING | STRING | Without white space at both ends.
+trim | String | original :: STRING | STRING | Trims whitespace from both ends.
 upper | String | original :: STRING | STRING | In upper case.
 apoc.date.convertFormat | Temporal | temporal :: STRING, currentFormat :: STRING, convertTo = 'yyyy-MM-dd' :: STRING | STRING | Converts a temporal string from one ISO format to another, such as iso_zoned_date_time and iso_offset_date_time.
 apoc.date.format | Temporal | time :: INTEGER, unit = 'ms' :: STRING, format = 'yyyy-MM-dd HH:mm:ss' :: STRING, timezone = '' :: STRING | STRING | Formats a Unix time with a Java date pattern.
@@ -232,23 +230,22 @@ SYNTAX = {"all", "any", "none", "single", "reduce"}
 #: Functions that take any number of arguments.
 VARIADIC = {"coalesce"}
 #: Functions whose arguments are checked at run time, even if they are literals, as the TCK expects.
-CHECKED_LATE = {"range", "percentilecont", "percentiledisc"}
+CHECKED_AT_RUNTIME = {"range", "percentilecont", "percentiledisc"}
 
 
-class Varies(Enum):
-    """When a call with the same arguments can give another value."""
+class Volatility(Enum):
+    """When a function's result can change for the same arguments."""
 
     NEVER = "never"
     #: The function depends on the time, which does not change while a statement runs.
     STATEMENT = "from statement to statement"
-    #: The function depends on the position of LOAD CSV, which is the same for all rows that a
-    #: clause makes of one input row.
+    #: The function depends on the LOAD CSV position, which is the same for all rows derived from one input row.
     INPUT = "with the input row"
     ROW = "with every call"
 
 
 class Reads(Enum):
-    """A part of the graph that a function looks at. What never changes, such as the type of a relationship, is not here."""
+    """A part of the graph that a function reads. Immutable data, such as a relationship's type, is omitted."""
 
     LABELS = "labels of nodes"
     PROPERTIES = "properties of entities"
@@ -259,19 +256,19 @@ class Reads(Enum):
 class Argument:
     """An argument of a function.
 
-    ``type`` is shown to users, and ``wanted`` is what is accepted. ``default`` is None if the
+    ``type`` is shown to users, and ``expected_type`` is what is accepted. ``default`` is None if the
     argument must be given.
     """
 
     name: str
     type: str
-    wanted: Type
+    expected_type: Type
     default: str | None
 
 
 @dataclass(frozen=True, slots=True)
 class Function:
-    """A function. ``about`` describes it for users."""
+    """A function's signature and properties."""
 
     name: str
     category: str
@@ -280,9 +277,9 @@ class Function:
     written: str
     arguments: tuple[Argument, ...]
     result_text: str
-    about: str
+    description: str
     result: Type
-    varies: Varies = Varies.NEVER
+    volatility: Volatility = Volatility.NEVER
     reads: frozenset[Reads] = frozenset()
     #: The expression that replaces a call, or empty if the executor implements the function. In an aggregate's body,
     #: ``rows`` holds the argument list for each row of the group.
@@ -306,13 +303,13 @@ class Function:
         """The maximum number of arguments, or None if there is no limit."""
         return None if self.name in VARIADIC else len(self.arguments)
 
-    def wanted(self, place: int) -> Type:
+    def expected_type(self, position: int) -> Type:
         """Returns the type accepted at this argument position."""
-        if self.name.lower() in CHECKED_LATE:
+        if self.name.lower() in CHECKED_AT_RUNTIME:
             return ANY
-        return self.arguments[min(place, len(self.arguments) - 1)].wanted
+        return self.arguments[min(position, len(self.arguments) - 1)].expected_type
 
-    def result_of(self, types: list[Type]) -> Type:
+    def result_type(self, types: list[Type]) -> Type:
         """Returns the type of the result for arguments of these types."""
         exact = _EXACT.get(self.name)
         return exact(types) if exact is not None and types else self.result
@@ -345,7 +342,7 @@ _EXACT: dict[str, Callable[[list[Type]], Type]] = {
 def _argument(text: str) -> Argument:
     name, _, kind = text.partition(" :: ")
     name, _, default = name.partition(" = ")
-    return Argument(name.strip(), kind.strip(), accepting(kind), default.strip() or None)
+    return Argument(name.strip(), kind.strip(), accepted_type(kind), default.strip() or None)
 
 
 def _split(text: str) -> list[str]:
@@ -363,17 +360,19 @@ def _split(text: str) -> list[str]:
 
 
 def _function(
-    name: str, category: str, written: str, result: str, about: str, notes: str = ""
+    name: str, category: str, written: str, result: str, description: str, flags: str = ""
 ) -> Function:
-    words = set(filter(None, notes.split(", ")))
+    words = set(filter(None, flags.split(", ")))
     reads = frozenset(part for part in Reads if part.name in words)
-    varies = [member for member in Varies if member.name in words]
-    assert len(reads) + len(varies) == len(words), f"{name}: unknown words in {notes}"
+    volatility = [member for member in Volatility if member.name in words]
+    assert len(reads) + len(volatility) == len(words), f"{name}: unknown words in {flags}"
     arguments = () if name in SYNTAX else tuple(map(_argument, _split(written)))
     if any(argument.default == "now" for argument in arguments):
-        varies = [Varies.STATEMENT]
-    kind = varies[0] if varies else Varies.NEVER
-    return Function(name, category, written, arguments, result, about, parse(result), kind, reads)
+        volatility = [Volatility.STATEMENT]
+    kind = volatility[0] if volatility else Volatility.NEVER
+    return Function(
+        name, category, written, arguments, result, description, parse(result), kind, reads
+    )
 
 
 def _clocks() -> list[Function]:
@@ -395,8 +394,8 @@ def _clocks() -> list[Function]:
         for clock, description in clocks.items():
             arguments = "timezone = null :: ANY"
             call = f"{name}.{clock}"
-            varies = "ROW" if clock == "realtime" else "STATEMENT"
-            found.append(_function(call, "Temporal", arguments, result, description, varies))
+            volatility = "ROW" if clock == "realtime" else "STATEMENT"
+            found.append(_function(call, "Temporal", arguments, result, description, volatility))
         arguments = "unit :: STRING, input = now :: ANY, fields = null :: MAP"
         description = "Truncate to a unit; the fields override smaller components."
         found.append(_function(f"{name}.truncate", "Temporal", arguments, result, description))
@@ -417,37 +416,37 @@ def _read() -> tuple[Function, ...]:
     for line in _TABLE.strip().splitlines():
         cells = [cell.strip().replace("\0", "|") for cell in line.replace(r"\|", "\0").split("|")]
         found.append(_function(*cells))
-    for description, signature, notes, body in definitions_in(
+    for description, signature, flags, body in read_definitions(
         Path(__file__).parents[1] / "functions"
     ):
         head, _, result = signature.rpartition(") :: ")
         name, _, written = head.partition("(")
         category = _CATEGORIES.get(name) or _CATEGORIES.get(name.rpartition(".")[0], "Scalar")
-        function = _function(name.strip("`"), category, written, result, description, notes)
+        function = _function(name.strip("`"), category, written, result, description, flags)
         found.append(replace(function, body=body))
     return tuple(sorted(found, key=lambda function: function.name.lower()))
 
 
 _ALL = _read()
-#: The functions that have a body, by their lower-case names. Only bodies can call those with a space in their name.
+#: The functions that have a body, by lower-case name. Only bodies can call those with a space in their name.
 DEFINED: dict[str, Function] = {func.name.lower(): func for func in _ALL if func.body}
 FUNCTIONS: tuple[Function, ...] = tuple(func for func in _ALL if " " not in func.name)
-#: All functions that can be called, by their lower-case names.
+#: All functions that can be called, by lower-case name.
 BY_NAME: dict[str, Function] = {
     func.name.lower(): func for func in FUNCTIONS if func.name not in SYNTAX
 }
 AGGREGATES: frozenset[str] = frozenset(
     name for name, func in BY_NAME.items() if func.is_aggregating
 )
-#: The lower-case names of the functions that give a new value for every row.
+#: The lower-case names of the volatile functions.
 VOLATILE_FUNCTIONS: frozenset[str] = frozenset(
-    name for name, func in BY_NAME.items() if func.varies is Varies.ROW
+    name for name, func in BY_NAME.items() if func.volatility is Volatility.ROW
 )
 #: The hidden variable that LOAD CSV binds for each function that returns its position.
 CSV_POSITION = {
-    name: f"{name}()\0" for name, func in BY_NAME.items() if func.varies is Varies.INPUT
+    name: f"{name}()\0" for name, func in BY_NAME.items() if func.volatility is Volatility.INPUT
 }
-#: What the functions that read the graph look at, by their lower-case names.
+#: What each function reads from the graph, by lower-case name.
 READS: dict[str, frozenset[Reads]] = {
     name: func.reads for name, func in BY_NAME.items() if func.reads
 }
@@ -461,7 +460,8 @@ def find(name: str) -> Function | None:
 def function_of(declared: Procedure) -> Function:
     """Returns a user-defined function."""
     arguments = tuple(
-        Argument(arg.name, arg.type, accepting(arg.type), arg.default) for arg in declared.arguments
+        Argument(arg.name, arg.type, accepted_type(arg.type), arg.default)
+        for arg in declared.arguments
     )
     result, written = declared.columns[0].type, ", ".join(arg.written for arg in declared.arguments)
     return Function(

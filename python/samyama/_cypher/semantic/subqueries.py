@@ -9,7 +9,7 @@ from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.lexer import tokenize
 from samyama._cypher.semantic.projection import Column
-from samyama._cypher.semantic.scope import Scope, Symbol, shown
+from samyama._cypher.semantic.scope import Scope, Symbol, display_name
 from samyama._cypher.semantic.types import MAP
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ class Subqueries:
     def columns(self, clause: ast.CallSubquery, scope: Scope) -> list[Column]:
         """Checks the query inside, and returns its columns."""
         with self.analyser.aggregates("here"):
-            imported = self._imported(clause, scope)
+            imported = self._import_scope(clause, scope)
             clause.is_correlated = clause.import_all or imported.size > 0
             columns = self.queries.query(clause.query, imported, needs_end=True)
         for part in clause.query.parts:
@@ -58,7 +58,7 @@ class Subqueries:
     def _imported_variables(
         self, clause: ast.CallSubquery, part: ast.SingleQuery, scope: Scope
     ) -> list[str]:
-        """Returns the variables from outside that a query on another graph uses."""
+        """Returns the outer variables that a query on another graph uses."""
         if clause.import_all:
             names = [symbol.name for symbol in scope.visible().values()]
         elif clause.imports is not None:
@@ -69,22 +69,24 @@ class Subqueries:
             items = first.items if isinstance(first, ast.Projection) else []
             found = [i.expression.name for i in items if isinstance(i.expression, ast.Variable)]
             names = [name for name in found if name in outside]
-        return self._mentioned(part, names)
+        return self._referenced_names(part, names)
 
     def import_visible(self, part: ast.SingleQuery, scope: Scope) -> None:
-        """Imports the variables from outside into a query on another graph that appears in EXISTS, COUNT or COLLECT."""
-        part.imports = self._mentioned(part, [symbol.name for symbol in scope.visible().values()])
-        # Only CALL (name) { } keeps a variable after a WITH, and that can only return what has a name.
+        """Imports the outer variables into a query on another graph that appears in EXISTS, COUNT or COLLECT."""
+        part.imports = self._referenced_names(
+            part, [symbol.name for symbol in scope.visible().values()]
+        )
+        # Only CALL (name) { } keeps a variable in scope after WITH, and it can only return named columns.
         last = part.clauses[-1]
         part.keeps_imports = isinstance(last, ast.Projection) and all(i.aliased for i in last.items)
 
-    def _mentioned(self, part: ast.SingleQuery, names: list[str]) -> list[str]:
-        """Returns those of the names that occur after the USE of a query."""
+    def _referenced_names(self, part: ast.SingleQuery, names: list[str]) -> list[str]:
+        """Returns the subset of the names that occur after a query's USE."""
         assert part.use is not None, "checked by the caller"
         # A name that appears only in a string or label counts as used, which is harmless.
         text = self.analyser.text[part.use.end : part.end]
         words = {*re.findall(r"\w+", text), *tokenize(text).values}
-        return [name for name in names if shown(name) in words]
+        return [name for name in names if display_name(name) in words]
 
     def _check_aliases(self, part: ast.SingleQuery) -> None:
         last = part.clauses[-1]
@@ -93,7 +95,7 @@ class Subqueries:
                 message = "An expression that a subquery returns must be aliased (use AS)"
                 self.analyser.fail(item, e.NO_ALIAS, message)
 
-    def _imported(self, clause: ast.CallSubquery, scope: Scope) -> Scope:
+    def _import_scope(self, clause: ast.CallSubquery, scope: Scope) -> Scope:
         """Returns the scope at the beginning of the subquery."""
         if clause.import_all:
             return scope.enclosing()
@@ -113,7 +115,8 @@ class Subqueries:
         for part in clause.query.parts:
             for inner in part.clauses:
                 if isinstance(inner, ast.Next | ast.Operand):
-                    # An imported variable would end at NEXT, and a pattern with its name would match everything.
+                    # An imported variable would go out of scope at NEXT, and a pattern with its name would match
+                    # everything.
                     message = "A composed query needs CALL (names) { }, which imports variables for all of its parts"
                     self.analyser.fail(inner, e.BAD_IMPORT, message)
             first = part.clauses[0]
@@ -158,7 +161,7 @@ class Subqueries:
                 "CALL { } IN TRANSACTIONS can only be used at the top level of a query, "
                 "not in a subquery or a UNION"
             )
-            self.analyser.fail(clause, e.BATCHES_NOT_ON_TOP, message)
+            self.analyser.fail(clause, e.NESTED_BATCHES, message)
         if not isinstance(batches.retry_seconds, ast.Literal | ast.Parameter | None):
             message = "The RETRY duration must be a number or a parameter"
             self.analyser.fail(batches.retry_seconds, e.UNEXPECTED_SYNTAX, message)

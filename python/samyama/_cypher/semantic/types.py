@@ -27,8 +27,8 @@ __all__ = [
     "RELATIONSHIP",
     "STRING",
     "Type",
-    "accepting",
-    "fits",
+    "accepted_type",
+    "is_compatible",
     "join",
     "list_of",
     "parse",
@@ -56,7 +56,7 @@ _PLAIN = [
 ]
 _ALL = frozenset([*_PLAIN, "LIST"])
 #: Names of types in error messages that differ from the usual spelling.
-_SHOWN = {"ZONED_TIME": "Time", "ZONED_DATETIME": "DateTime", "UUID": "UUID"}
+_DISPLAY_NAMES = {"ZONED_TIME": "Time", "ZONED_DATETIME": "DateTime", "UUID": "UUID"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,23 +75,23 @@ class Type:
             return "Any"
         if self.names == NUMBER.names:
             return "Number"
-        return _sentence([self._shown(name) for name in sorted(self.names)])
+        return _join_words([self._display_name(name) for name in sorted(self.names)])
 
-    def _shown(self, name: str) -> str:
+    def _display_name(self, name: str) -> str:
         if name == "LIST" and self.element is not None and self.element != ANY:
             return f"List<{self.element}>"
-        return _SHOWN.get(name, "".join(part.capitalize() for part in name.split("_")))
+        return _DISPLAY_NAMES.get(name, "".join(part.capitalize() for part in name.split("_")))
 
     @property
     def written(self) -> str:
-        """The type in the spelling that the engine reads: ``INTEGER | LOCAL DATETIME | LIST<STRING>``."""
+        """The type in the engine's canonical spelling: ``INTEGER | LOCAL DATETIME | LIST<STRING>``."""
 
-        def one(name: str) -> str:
+        def item_type(name: str) -> str:
             if name == "LIST":
                 return f"LIST<{'ANY' if self.element is None else self.element.written}>"
             return name.replace("_", " ")
 
-        return "ANY" if self.names >= _ALL else " | ".join(map(one, sorted(self.names)))
+        return "ANY" if self.names >= _ALL else " | ".join(map(item_type, sorted(self.names)))
 
     @property
     def item(self) -> Type:
@@ -99,7 +99,7 @@ class Type:
         return self.element if self.element is not None and self.names == {"LIST"} else ANY
 
 
-def _sentence(words: list[str]) -> str:
+def _join_words(words: list[str]) -> str:
     return ", ".join(words[:-1]) + (" or " if len(words) > 1 else "") + words[-1]
 
 
@@ -128,18 +128,18 @@ def list_of(element: Type) -> Type:
     return Type(LIST.names, element)
 
 
-def fits(actual: Type, wanted: Type) -> bool:
-    """Returns whether a value of the type ``actual`` can also be of the type ``wanted``."""
-    if actual is wanted or actual is NULL:
+def is_compatible(actual: Type, expected_type: Type) -> bool:
+    """Returns whether a value of the type ``actual`` can also be of the type ``expected_type``."""
+    if actual is expected_type or actual is NULL:
         return True
-    common = actual.names & wanted.names
-    if common == LIST.names and actual.element is not None and wanted.element is not None:
-        return fits(actual.element, wanted.element)
+    common = actual.names & expected_type.names
+    if common == LIST.names and actual.element is not None and expected_type.element is not None:
+        return is_compatible(actual.element, expected_type.element)
     return bool(common)
 
 
 def join(first: Type, other: Type) -> Type:
-    """Returns the type of an expression that has either one type or the other.
+    """Returns the common supertype of two types.
 
     Equal types stay as they are, numbers become ``NUMBER``, and lists join their elements.
     Everything else becomes ``ANY``.
@@ -156,17 +156,21 @@ def join(first: Type, other: Type) -> Type:
 
 
 @lru_cache(maxsize=512)
-def accepting(text: str) -> Type:
+def accepted_type(text: str) -> Type:
     """Returns what an argument of this type accepts.
 
     Where a float is required, an integer is accepted too, also in lists.
     """
-    return _widened(parse(text))
+    return _widen(parse(text))
 
 
-def _widened(wanted: Type) -> Type:
-    names = wanted.names | INTEGER.names if "FLOAT" in wanted.names else wanted.names
-    return Type(names, None if wanted.element is None else _widened(wanted.element))
+def _widen(expected_type: Type) -> Type:
+    names = (
+        expected_type.names | INTEGER.names
+        if "FLOAT" in expected_type.names
+        else expected_type.names
+    )
+    return Type(names, None if expected_type.element is None else _widen(expected_type.element))
 
 
 @lru_cache(maxsize=512)

@@ -1,4 +1,4 @@
-"""Checks clauses that write: what CREATE and MERGE can introduce, and what SET, REMOVE and DELETE accept."""
+"""Checks write clauses: what CREATE and MERGE can introduce, and what SET, REMOVE and DELETE accept."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ __all__ = ["Updates"]
 
 _ENTITY = of("NODE", "RELATIONSHIP")
 _HAS_KEYS = of("NODE", "RELATIONSHIP", "MAP")
-_DELETED = of("NODE", "RELATIONSHIP", "PATH")
+_DELETABLE = of("NODE", "RELATIONSHIP", "PATH")
 
 
 class Updates:
-    """Checks clauses that write."""
+    """Checks write clauses."""
 
     def __init__(self, queries: Queries) -> None:
         self.queries, self.analyser = queries, queries.analyser
@@ -67,9 +67,8 @@ class Updates:
             part.variable for part in path_parts(path) if scope.find(part.variable or "") is None
         ]
         reason = f"is created by the same {word}, so its properties cannot refer to it"
-        # MERGE also searches by these properties, so they can only use variables from before the
-        # clause.
-        before = scope.copy().without(names, e.CREATED_HERE, reason)
+        # MERGE also searches by these properties, so they can only use previously bound variables.
+        before = scope.copy().without(names, e.CREATED_IN_SAME_CLAUSE, reason)
         for part in path_parts(path):
             if isinstance(part, ast.Quantified):
                 message = f"Quantified patterns cannot be used in {word}"
@@ -78,21 +77,25 @@ class Updates:
                 self.analyser.fail(
                     part.where, e.UNEXPECTED_SYNTAX, f"WHERE cannot be used in {word}"
                 )
-            seen = before if word == "MERGE" else scope.without(names, e.CREATED_HERE, reason)
+            seen = (
+                before
+                if word == "MERGE"
+                else scope.without(names, e.CREATED_IN_SAME_CLAUSE, reason)
+            )
             if isinstance(part, ast.NodePattern):
-                self._new_node(part, scope, seen, word, is_alone=is_standalone)
+                self._new_node(part, scope, seen, word, is_standalone=is_standalone)
             else:
                 self._new_relationship(part, scope, seen, word)
         if path.variable is not None:
             path.variable = self.analyser.declare(scope, path.variable, PATH, path).name
 
     def _new_node(
-        self, node: ast.NodePattern, scope: Scope, seen: Scope, word: str, *, is_alone: bool
+        self, node: ast.NodePattern, scope: Scope, seen: Scope, word: str, *, is_standalone: bool
     ) -> None:
         known = scope.find(node.variable) if node.variable else None
         if known is not None and node.variable is not None:
             self.patterns.check_kind(node, node.variable, known, NODE)
-            if node.labels is not None or node.properties is not None or is_alone:
+            if node.labels is not None or node.properties is not None or is_standalone:
                 message = (
                     f"Variable `{node.variable}` already declared: {word} can only use it unchanged, "
                     "as a relationship endpoint"
@@ -170,7 +173,7 @@ class Updates:
             if isinstance(target, ast.HasLabels):
                 message = "DELETE does not delete labels; use REMOVE"
                 self.analyser.fail(target, e.DELETE_OF_LABEL, message)
-            self.expressions.expect(target, scope, _DELETED)
+            self.expressions.expect(target, scope, _DELETABLE)
 
     def _foreach(self, clause: ast.Foreach, scope: Scope) -> None:
         # A value that is not a list is treated as a list with this one element.

@@ -1,8 +1,7 @@
 """Warnings about queries that are valid but probably not what the user wants.
 
-Each kind of warning has its own module, with a function that looks at the syntax tree after the
-semantic analysis, and at the catalog. The function reports what it finds with ``Context.notify``
-and changes nothing.
+Each kind of warning has its own module, with a function that examines the syntax tree after the semantic analysis, and
+at the catalog. The function reports what it finds with ``Context.notify`` and changes nothing.
 
 Warnings apply to the user's query, not to procedure bodies or the plan. The planner
 itself reports hints that it cannot follow (``planner.hints``).
@@ -12,21 +11,21 @@ from __future__ import annotations
 
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
-from samyama._cypher.warnings.cartesian_product import warn_of_products
-from samyama._cypher.warnings.deprecated import warn_of_deprecated
-from samyama._cypher.warnings.missing_index import warn_of_missing_indexes
+from samyama._cypher.warnings.cartesian_product import check_products
+from samyama._cypher.warnings.deprecated import check_deprecated
+from samyama._cypher.warnings.missing_index import check_indexes
 from samyama._cypher.warnings.nodes import Nodes
-from samyama._cypher.warnings.unbounded_length import warn_of_lengths
-from samyama._cypher.warnings.unknown_names import warn_of_unknown_names
+from samyama._cypher.warnings.unbounded_length import check_lengths
+from samyama._cypher.warnings.unknown_names import check_names
 
 __all__ = ["warn"]
 
 KINDS = (
-    warn_of_products,
-    warn_of_unknown_names,
-    warn_of_lengths,
-    warn_of_missing_indexes,
-    warn_of_deprecated,
+    check_products,
+    check_names,
+    check_lengths,
+    check_indexes,
+    check_deprecated,
 )
 
 

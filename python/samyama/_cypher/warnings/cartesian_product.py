@@ -1,8 +1,8 @@
 """Warns about a MATCH whose parts are not joined.
 
-Every row of one part is then combined with every row of the others. Two parts are joined if they
-have a common variable, if WHERE has an equality between them, or if a property or an inline WHERE
-of one uses the other. They also count as joined if both use variables from before the clause.
+Every row of one part is then combined with every row of the others. Two parts are joined if they have a common
+variable, if WHERE has an equality between them, or if a property or an inline WHERE of one uses the other. They also
+count as joined if both use previously bound variables.
 """
 
 from __future__ import annotations
@@ -10,23 +10,23 @@ from __future__ import annotations
 from samyama._base import codes
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
-from samyama._cypher.semantic.scope import shown
+from samyama._cypher.semantic.scope import display_name
 from samyama._cypher.tree import conjuncts, walk
 from samyama._cypher.warnings.nodes import Nodes
 
-__all__ = ["warn_of_products"]
+__all__ = ["check_products"]
 
 TITLE = "This query builds a cartesian product between disconnected patterns."
 GQL_STATUS = "03N90"
 
 
-def warn_of_products(context: Context, nodes: Nodes) -> None:
+def check_products(context: Context, nodes: Nodes) -> None:
     if all(len(clause.paths) < 2 for clause in nodes.of(ast.Match)):
         return
     seen: set[str] = set()
     for node in walk(nodes.query):
         if not isinstance(node, ast.Match):
-            seen |= _bound(node)
+            seen |= _bound_variables(node)
             continue
         if len(node.paths) > 1:
             _check(context, node, seen)
@@ -34,19 +34,19 @@ def warn_of_products(context: Context, nodes: Nodes) -> None:
 
 
 def _check(context: Context, clause: ast.Match, seen: set[str]) -> None:
-    """Warns if the paths of a MATCH fall into several parts. ``seen`` holds the variables from before the clause."""
+    """Warns if the paths of a MATCH are disconnected. ``seen`` holds the previously bound variables."""
     parts: list[set[str]] = []
     for number, path in enumerate(clause.paths):
         names = _variables(path) or {f"\0{number}"}
-        # All variables from before the clause join the paths that use them.
-        parts = _joined(parts, names | {"\0before"} if names & seen else names)
+        # All previously bound variables join the paths that use them.
+        parts = _merge_parts(parts, names | {"\0before"} if names & seen else names)
     for condition in conjuncts(clause.where):
         if isinstance(condition, ast.Comparison) and set(condition.operators) == {"="}:
-            parts = _joined(parts, _variables(condition), only_known=True)
+            parts = _merge_parts(parts, _variables(condition), only_known=True)
     if len(parts) < 2:
         return
-    firsts = _firsts(clause, parts)
-    listed = ", ".join(f"`{shown(name)}`" for name in firsts if name)
+    representatives = _representatives(clause, parts)
+    listed = ", ".join(f"`{display_name(name)}`" for name in representatives if name)
     where = f", of {listed}," if listed else ""
     context.notify(
         clause,
@@ -61,7 +61,9 @@ def _check(context: Context, clause: ast.Match, seen: set[str]) -> None:
     )
 
 
-def _joined(parts: list[set[str]], names: set[str], *, only_known: bool = False) -> list[set[str]]:
+def _merge_parts(
+    parts: list[set[str]], names: set[str], *, only_known: bool = False
+) -> list[set[str]]:
     """Merges the parts that share one of the names into one part.
 
     ``only_known`` means that the names do not form a part of their own.
@@ -74,17 +76,17 @@ def _joined(parts: list[set[str]], names: set[str], *, only_known: bool = False)
 
 
 def _variables(node: ast.Node) -> set[str]:
-    """Returns every variable in a node, also those in conditions."""
+    """Returns every variable in a node, including those in conditions."""
     found = set()
     for inner in walk(node):
         if isinstance(inner, ast.Variable):
             found.add(inner.name)
         else:
-            found |= _bound(inner)
+            found |= _bound_variables(inner)
     return found
 
 
-def _bound(node: ast.Node) -> set[str]:
+def _bound_variables(node: ast.Node) -> set[str]:
     """Returns the variables that the node itself introduces."""
     match node:
         case ast.NodePattern() | ast.RelationshipPattern() | ast.PathPattern() if (
@@ -101,12 +103,12 @@ def _bound(node: ast.Node) -> set[str]:
             return set()
 
 
-def _firsts(clause: ast.Match, parts: list[set[str]]) -> list[str]:
-    """Returns for each part a variable by which the user can find it, or an empty string."""
+def _representatives(clause: ast.Match, parts: list[set[str]]) -> list[str]:
+    """Returns a representative variable for each part, or an empty string."""
     part_of = {name: number for number, part in enumerate(parts) for name in part}
-    firsts: dict[int, str] = {}
+    representatives: dict[int, str] = {}
     for path in clause.paths:
         for node in walk(path):
             if isinstance(node, ast.NodePattern) and node.variable in part_of:
-                firsts.setdefault(part_of[node.variable], node.variable)
-    return sorted(firsts.get(number, "") for number in range(len(parts)))
+                representatives.setdefault(part_of[node.variable], node.variable)
+    return sorted(representatives.get(number, "") for number in range(len(parts)))

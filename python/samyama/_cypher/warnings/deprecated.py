@@ -1,4 +1,4 @@
-"""Warns about forms that work but have a better replacement, which later versions of Cypher may require."""
+"""Warns about deprecated syntax, which later Cypher versions may remove."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from samyama._cypher.semantic.types import NODE, RELATIONSHIP
 from samyama._cypher.tree import walk
 from samyama._cypher.warnings.nodes import Nodes
 
-__all__ = ["warn_of_deprecated"]
+__all__ = ["check_deprecated"]
 
 TITLE = "This feature is deprecated and will be removed in future versions."
 GQL_STATUS = "01N01"
@@ -32,7 +32,7 @@ CHECKED_NODES: tuple[type[ast.Node], ...] = (
 )
 
 
-def warn_of_deprecated(context: Context, nodes: Nodes) -> None:
+def check_deprecated(context: Context, nodes: Nodes) -> None:
     for kind in CHECKED_NODES:
         for node in nodes.of(kind):
             found = _deprecation(context, node)

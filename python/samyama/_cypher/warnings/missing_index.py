@@ -1,8 +1,8 @@
 """Warns if each row of a list or file searches for nodes by a property that has no index.
 
-``LOAD CSV ... AS row MERGE (p:Person {id: row.id})`` looks at all persons for each row, so a file
-twice as long takes four times as long. A MATCH is planned as a join if possible, but an index is
-still faster. The warning names the index to create.
+``LOAD CSV ... AS row MERGE (p:Person {id: row.id})`` scans all Person nodes for each row, so a file twice as long takes
+four times as long. A MATCH is planned as a join if possible, but an index is still faster. The warning names the index
+to create.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from samyama._cypher.planner.context import Context
 from samyama._cypher.tree import conjuncts, label_parts, walk
 from samyama._cypher.warnings.nodes import Nodes
 
-__all__ = ["warn_of_missing_indexes"]
+__all__ = ["check_indexes"]
 
 TITLE = "Adding a schema index may speed up this query."
 GQL_STATUS = "03N93"
@@ -25,7 +25,7 @@ GQL_STATUS = "03N93"
 NODES_MIN = 1_000
 
 
-def warn_of_missing_indexes(context: Context, nodes: Nodes) -> None:
+def check_indexes(context: Context, nodes: Nodes) -> None:
     if not nodes.of(ast.Unwind) and not nodes.of(ast.LoadCsv):
         return
     for query in nodes.of(ast.SingleQuery):

@@ -7,7 +7,7 @@ from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
 from samyama._cypher.warnings.nodes import Nodes
 
-__all__ = ["warn_of_lengths"]
+__all__ = ["check_lengths"]
 
 TITLE = (
     "The provided pattern is unbounded, consider adding an upper limit to the number of node hops."
@@ -15,7 +15,7 @@ TITLE = (
 GQL_STATUS = "03N91"
 
 
-def warn_of_lengths(context: Context, nodes: Nodes) -> None:
+def check_lengths(context: Context, nodes: Nodes) -> None:
     unbounded: list[ast.Node] = [
         *(
             pattern

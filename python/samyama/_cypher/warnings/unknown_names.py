@@ -1,7 +1,7 @@
 """Warns about labels, relationship types and property keys that the graph does not have.
 
 Such names are often typos. There is no warning about a name that the statement itself creates. The plan may be reused
-when the graph has the name, so the notification contains it, and the engine then leaves the warning out.
+after the name is created, so the notification contains it, and the engine then omits the warning.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from samyama._cypher.semantic.types import NODE, RELATIONSHIP
 from samyama._cypher.tree import walk
 from samyama._cypher.warnings.nodes import Nodes
 
-__all__ = ["warn_of_unknown_names"]
+__all__ = ["check_names"]
 
 #: For each kind of name: the code, title and GQL status of the warning, and the word for the name.
 KINDS = {
@@ -61,7 +61,7 @@ WRITTEN: tuple[type[ast.Node], ...] = (
 Use = tuple[str, str, ast.Node]
 
 
-def warn_of_unknown_names(context: Context, nodes: Nodes) -> None:
+def check_names(context: Context, nodes: Nodes) -> None:
     known: dict[str, Collection[str]] = {
         "label": context.catalog.labels,
         "type": context.catalog.types,
@@ -70,7 +70,7 @@ def warn_of_unknown_names(context: Context, nodes: Nodes) -> None:
     created = {
         id(part)
         for clause in (*nodes.of(ast.Create), *nodes.of(ast.Merge))
-        for part in _created(clause)
+        for part in _created_elements(clause)
     }
     missing = [
         use
@@ -82,7 +82,7 @@ def warn_of_unknown_names(context: Context, nodes: Nodes) -> None:
     ]
     if not missing:
         return
-    written = {use for kind in WRITTEN for node in nodes.of(kind) for use in _written(node)}
+    written = {use for kind in WRITTEN for node in nodes.of(kind) for use in _names_created(node)}
     for kind, name, location in missing:
         if context.has_max_notifications:
             return
@@ -144,7 +144,7 @@ def _keys(properties: ast.Expr | None) -> Iterator[Use]:
             yield "key", key, value
 
 
-def _created(node: ast.Node) -> Iterator[ast.Node]:
+def _created_elements(node: ast.Node) -> Iterator[ast.Node]:
     """Yields the nodes and relationships that CREATE or MERGE can create."""
     paths = node.paths if isinstance(node, ast.Create) else []
     paths = [node.path] if isinstance(node, ast.Merge) else paths
@@ -153,11 +153,11 @@ def _created(node: ast.Node) -> Iterator[ast.Node]:
         yield from path.relationships
 
 
-def _written(node: ast.Node) -> Iterator[tuple[str, str]]:
+def _names_created(node: ast.Node) -> Iterator[tuple[str, str]]:
     """Yields the names that a node can add to the graph, each with its kind."""
     match node:
         case ast.Create() | ast.Merge():
-            for pattern in _created(node):
+            for pattern in _created_elements(node):
                 if isinstance(pattern, ast.NodePattern):
                     uses = [*_labels("label", pattern.labels), *_keys(pattern.properties)]
                 elif isinstance(pattern, ast.RelationshipPattern):

@@ -1,4 +1,4 @@
-"""The control plane: the procedures behind the commands for users, roles, databases and aliases, and behind SHOW.
+"""The control plane: the procedures that implement SHOW and the user, role, database and alias commands.
 
 The planner turns each such command into one call of an internal procedure. A command that changes something runs as a
 transaction of the database ``system``, whose graph has these nodes::

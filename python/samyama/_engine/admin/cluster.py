@@ -6,12 +6,12 @@ from uuid import uuid4
 import msgspec
 
 from samyama._engine.admin.command import nodes
-from samyama._engine.admin.placement import Demand, Placement, place
+from samyama._engine.admin.placement import Placement, PlacementRequest, place
 from samyama._engine.procedures import Context
 
 _SAVE = """
     MERGE (cluster:Cluster) SET cluster = $cluster
-    FOREACH (one IN $changed | MERGE (database:Database {name: one.name}) SET database = one)"""
+    FOREACH (item IN $changed | MERGE (database:Database {name: item.name}) SET database = item)"""
 
 
 def now_ms() -> int:
@@ -25,7 +25,7 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     #: Its Raft group, which is never reused. A composite database has none.
     group: int | None = None
     uuid: str = msgspec.field(default_factory=lambda: str(uuid4()))
-    #: The id of its seed, and whether its access has not been set since.
+    #: Its seed id, and whether seeding is still in progress (until its access mode is next set).
     seed: str | None = None
     seeding: bool | None = None
     stopped: bool = False
@@ -38,7 +38,7 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     created_millis: int = msgspec.field(default_factory=now_ms)
     #: When it was last started or stopped.
     changed_millis: int = msgspec.field(default_factory=now_ms)
-    #: Its TOPOLOGY. Without one, all members host it, and vote if they do so in the cluster.
+    #: Its TOPOLOGY. By default all members host it, and all cluster voters are primaries.
     primaries_count: int | None = None
     secondaries_count: int | None = None
     #: Its :class:`Placement`.
@@ -51,13 +51,13 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     initial_bolt: list[str] = []
     initial_http: list[str] = []
 
-    def demand(self) -> Demand:
+    def placement_request(self) -> PlacementRequest:
         placement = Placement(self.primaries, self.secondaries, self.leader)
-        return Demand(self.primaries_count, self.secondaries_count, placement)
+        return PlacementRequest(self.primaries_count, self.secondaries_count, placement)
 
 
 class Cluster:
-    """The members, databases and aliases. Changes of ``databases`` take effect with :meth:`save`."""
+    """The members, databases and aliases. Changes to ``databases`` take effect with :meth:`save`."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -112,9 +112,9 @@ class Cluster:
 
     def _place(self) -> None:
         by_age = sorted((db.group, db) for db in self.databases.values() if db.group)
-        demands = [db.demand() for _, db in by_age]
+        requests = [db.placement_request() for _, db in by_age]
         votes = {id: member["voter"] for id, member in self.members.items()}
-        placements = place(demands, votes, set(self.voters) - self._placed_voters)
+        placements = place(requests, votes, set(self.voters) - self._placed_voters)
         for (_, db), new in zip(by_age, placements, strict=True):
             db.primaries, db.secondaries, db.leader = new.primaries, new.secondaries, new.leader
             if db.initial_members is None:

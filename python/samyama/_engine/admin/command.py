@@ -12,7 +12,7 @@ from samyama._engine.procedures import Context, Map, Row, procedure
 from samyama._engine.procedures.context import StatusError
 from samyama._engine.procedures.declaration import PythonProcedure
 
-#: What happens if the object of a command exists, or does not. The modes with two words then change nothing.
+#: How a command treats an existing or missing object. The two-word modes skip it instead of failing.
 Mode = Literal["create", "create_missing", "replace", "alter", "alter_existing"]
 
 INVALID = (codes.ARGUMENT_ERROR, "22N05")
@@ -30,17 +30,18 @@ class Change(Row):
 def command(
     name: str, *, can_lock_out: bool | Callable[[Map], bool] = False
 ) -> Callable[[Callable[..., int]], PythonProcedure]:
-    """Declares the function behind the class ``name`` of :mod:`samyama._cypher.ast`.
+    """Declares the implementation of the class ``name`` of :mod:`samyama._cypher.ast`.
 
     The function gets the fields of that class that are not None as keyword arguments, checked against its type hints,
-    and returns the number of its changes. With ``can_lock_out``, it fails if it removes the last administrator.
-    That check reads all of ``system``, so a function of the fields can say whether it is needed.
+    and returns the number of its changes. With ``can_lock_out``, it fails if it removes the last administrator. That
+    check reads all of ``system``, so a predicate on the fields can decide whether it is needed.
     """
 
     def declare(function: Callable[..., int]) -> PythonProcedure:
         def run(context: Context, fields: Map) -> Iterator[Change]:
             arguments = {
-                key: _checked(key, value, _hints(function)[key]) for key, value in fields.items()
+                key: _check_field(key, value, _hints(function)[key])
+                for key, value in fields.items()
             }
             is_checked = can_lock_out(fields) if callable(can_lock_out) else can_lock_out
             had_manager = is_checked and _has_manager(context)
@@ -70,7 +71,7 @@ def _record_change(context: Context, name: str, arguments: dict[str, object]) ->
     )
 
 
-def _checked(key: str, value: object, hint: object) -> object:
+def _check_field(key: str, value: object, hint: object) -> object:
     if value is None and hint is not Any:
         raise StatusError(WRONG_TYPE, f"The value for `{key}` must not be null")
     try:
@@ -94,10 +95,10 @@ class Operation:
     name: str
     new_name: str | None = None
 
-    def failed(self, why: str, status: tuple[str, str] = INVALID) -> StatusError:
+    def failed(self, reason: str, status: tuple[str, str] = INVALID) -> StatusError:
         to = "" if self.new_name is None else f" to '{self.new_name}'"
         return StatusError(
-            status, f"Failed to {self.verb} the specified {self.kind} '{self.name}'{to}: {why}"
+            status, f"Failed to {self.verb} the specified {self.kind} '{self.name}'{to}: {reason}"
         )
 
 
@@ -111,7 +112,7 @@ def is_skipped(mode: Mode, *, exists: bool) -> bool:
 
 
 def nodes(context: Context, label: str) -> list[dict[str, Any]]:
-    """Returns the properties of the nodes of ``system`` with a label, each with the ``roles`` that it points to."""
+    """Returns the properties of each ``system`` node with a label, including its ``roles``."""
     return [
         row["properties"] | {"roles": sorted(row["roles"])}
         for row in context.call("engine.systemNodes", label)

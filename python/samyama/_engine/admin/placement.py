@@ -18,16 +18,18 @@ class Placement:
 
 
 @dataclass(frozen=True)
-class Demand:
+class PlacementRequest:
     """A database's requested replica counts and current placement. None means as many as possible."""
 
     primaries: int | None
     secondaries: int | None
-    present: Placement
+    current: Placement
 
 
 def place(
-    demands: Sequence[Demand], members: Mapping[int, bool], new_voters: Set[int] = frozenset()
+    requests: Sequence[PlacementRequest],
+    members: Mapping[int, bool],
+    new_voters: Set[int] = frozenset(),
 ) -> list[Placement]:
     """Returns a placement for each database, given oldest first. ``members`` maps each id to whether it votes.
 
@@ -40,7 +42,7 @@ def place(
     """
     voters = [member for member, votes in members.items() if votes]
     replica_counts = Counter(
-        id for demand in demands for id in demand.present.primaries + demand.present.secondaries
+        id for request in requests for id in request.current.primaries + request.current.secondaries
     )
 
     def best(
@@ -52,12 +54,12 @@ def place(
         return sorted(ranked[:count])
 
     placements = []
-    for demand in demands:
-        old = demand.present
+    for request in requests:
+        old = request.current
         replica_counts.subtract(old.primaries + old.secondaries)
-        primaries = best(voters, demand.primaries, old.primaries, old.secondaries)
+        primaries = best(voters, request.primaries, old.primaries, old.secondaries)
         secondaries = best(
-            members.keys() - primaries, demand.secondaries, old.secondaries, old.primaries
+            members.keys() - primaries, request.secondaries, old.secondaries, old.primaries
         )
         replica_counts.update(primaries + secondaries)
         placements.append(Placement(primaries, secondaries, None if new_voters else old.leader))

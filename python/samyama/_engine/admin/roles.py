@@ -31,15 +31,15 @@ _ASSIGN = """
 _UNASSIGN = "MATCH (:User {name: $user})-[has:HAS_ROLE]->(:Role {name: $role}) DELETE has RETURN 1"
 _GRANT = """
     MERGE (role:Role {name: $role}) WITH role
-    UNWIND $privileges AS one WITH DISTINCT role, one
-    CREATE (privilege:Privilege)-[:OF_ROLE]->(role) SET privilege = one RETURN 1"""
+    UNWIND $privileges AS item WITH DISTINCT role, item
+    CREATE (privilege:Privilege)-[:OF_ROLE]->(role) SET privilege = item RETURN 1"""
 _REVOKE = """
     MATCH (privilege)-[:OF_ROLE]->(:Role {name: $role}) WHERE properties(privilege) IN $privileges
     DETACH DELETE privilege RETURN 1"""
 #: A restore needs the former names, to give the DENYs of an old backup to the right roles.
 _RENAME = """
     MATCH (role:Role {name: $name})
-    SET role.name = $to, role.formerNames = [one IN coalesce(role.formerNames, []) WHERE one <> $name] + $name"""
+    SET role.name = $to, role.formerNames = [item IN coalesce(role.formerNames, []) WHERE item <> $name] + $name"""
 _DROP = "MATCH (role:Role {name: $role}) OPTIONAL MATCH (own)-[:OF_ROLE]->(role) DETACH DELETE own, role"
 
 
@@ -112,7 +112,7 @@ def rename_role(context: Context, *, name: str, to: str, if_exists: bool) -> int
 
 @command("AssignRoles", can_lock_out=True)
 def assign_roles(context: Context, *, roles: list[str], users: list[str], revoke: bool) -> int:
-    """Revoking what is not there does nothing."""
+    """Revoking a role that was not granted is a no-op."""
     changes = 0
     for user, role in product(users, roles):
         failed = f"Failed to grant role '{role}' to user '{user}'"
@@ -125,29 +125,31 @@ def assign_roles(context: Context, *, roles: list[str], users: list[str], revoke
     return changes
 
 
-def _may_take_management(fields: Map) -> bool:
+def _may_lock_out(fields: Map) -> bool:
     """Neither a GRANT nor a privilege on nodes or relationships can remove the right to manage users."""
     segments = {row["segment"] for row in fields["rows"]}
     return fields["change"] != "grant" and not segments <= {"NODE", "RELATIONSHIP"}
 
 
-@command("ChangePrivileges", can_lock_out=_may_take_management)
+@command("ChangePrivileges", can_lock_out=_may_lock_out)
 def change_privileges(
     context: Context, *, change: str, rows: list[dict[str, str]], roles: list[str]
 ) -> int:
-    """A role that has the privilege already, or does not have what is revoked, stays as it is."""
+    """Granting an existing privilege, or revoking a missing one, is a no-op."""
     kinds = (False, True) if change == "revoke" else (change.endswith("deny"),)
     cluster = Cluster(context)
-    stored = [_stored(row, change, cluster) for row in rows]
+    stored = [_to_properties(row, change, cluster) for row in rows]
     privileges = [{**row, "denied": is_denied} for row in stored for is_denied in kinds]
     changes = 0
     for role in roles:
         if change.startswith("revoke"):
             changes += len(context.run(_REVOKE, role=role, privileges=privileges))
         elif (before := _privileges(context, role)) is not None:
-            held = {frozenset(privilege.items()) for privilege in before}
+            existing = {frozenset(privilege.items()) for privilege in before}
             new = [
-                privilege for privilege in privileges if frozenset(privilege.items()) not in held
+                privilege
+                for privilege in privileges
+                if frozenset(privilege.items()) not in existing
             ]
             changes += len(context.run(_GRANT, role=role, privileges=new))
         else:
@@ -171,7 +173,7 @@ def _check_database(name: str, row: dict[str, str], change: str, cluster: Cluste
         raise StatusError(INVALID, f"{failed}: Every user has access to it. Suspend the user.")
 
 
-def _stored(row: dict[str, str], change: str, cluster: Cluster) -> dict[str, str]:
+def _to_properties(row: dict[str, str], change: str, cluster: Cluster) -> dict[str, str]:
     """Returns the properties for an ``ast.PrivilegeRow``. A parameter must not widen it to all databases or users."""
     if "*" in row.get("database", ""):
         raise StatusError(

@@ -12,7 +12,7 @@ from samyama._engine.procedures.defined import constant
 
 VECTOR_DIMENSIONS_MAX = 4_096
 #: These settings only tune Neo4j's own indexes, and do not affect results here.
-_WITHOUT_EFFECT = (
+_IGNORED_SETTINGS = (
     "spatial.",
     "vector.default_search_expansion_factor",
     "vector.hnsw.",
@@ -61,7 +61,7 @@ def index_options(context: Context, kind: str, options: Any) -> Iterator[IndexSe
                 settings["isEuclidean"] = value.lower() == "euclidean"
             case _:
                 problem = f"`{name}` is not a setting for this kind of index, or cannot be {reprlib.repr(value)}"
-                _require(name.startswith(_WITHOUT_EFFECT), problem)
+                _require(name.startswith(_IGNORED_SETTINGS), problem)
     yield IndexSettings(settings)
 
 

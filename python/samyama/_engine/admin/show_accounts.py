@@ -1,4 +1,4 @@
-"""The rows of SHOW for users, roles and privileges. :mod:`samyama._cypher.procedures.shown` explains the arguments."""
+"""The rows of SHOW for users, roles and privileges. :mod:`samyama._cypher.procedures.show` explains the arguments."""
 
 import re
 from collections import Counter
@@ -12,10 +12,11 @@ from samyama._engine.procedures import Context, Map, Row, procedure
 
 #: EXECUTE has the same action for procedures and for functions.
 _BY_ACTION = {
-    (privilege.action, "FUNCTION" in privilege.takes): privilege for privilege in PRIVILEGES
+    (privilege.action, "FUNCTION" in privilege.argument_kinds): privilege
+    for privilege in PRIVILEGES
 }
 _ALL_PARTS = {"property": "all_properties", "label": "all_labels"}
-#: The memory of a row of SHOW PRIVILEGES while the rows are sorted, without its names.
+#: The memory per SHOW PRIVILEGES row during sorting, excluding names.
 _ROW_BYTES = 256
 
 
@@ -65,10 +66,10 @@ def roles(context: Context, names: list[str], kinds: list[str]) -> Iterator[Role
             yield RoleRow(role, None)
 
 
-def _held(
+def _selected_privileges(
     context: Context, names: list[str], kinds: list[str]
 ) -> Iterator[tuple[Map, str, str | None]]:
-    """Yields each privilege that the command asks for with its role, and with its user if it asks about users."""
+    """Yields each selected privilege with its role and, for SHOW USER PRIVILEGES, its user."""
     holders = _users(context, kinds) if "USER" in kinds else []
     holders = [user for user in holders if not names or user["name"] in names]
     for caller in _users(context, ["CURRENT"]) if "USER" in kinds else []:
@@ -91,7 +92,7 @@ def _held(
             yield privilege, role, None
 
 
-class HeldPrivilege(Row):
+class PrivilegeRow(Row):
     access: str
     action: str
     resource: str
@@ -103,9 +104,9 @@ class HeldPrivilege(Row):
 
 
 @procedure("show.privileges", is_internal=True)
-def privileges(context: Context, names: list[str], kinds: list[str]) -> Iterator[HeldPrivilege]:
+def privileges(context: Context, names: list[str], kinds: list[str]) -> Iterator[PrivilegeRow]:
     found = []
-    for privilege, role, user in _held(context, names, kinds):
+    for privilege, role, user in _selected_privileges(context, names, kinds):
         kind, part, segment = str(privilege["resource"]), privilege["part"], privilege["segment"]
         resource = _ALL_PARTS.get(kind, kind) if part == "*" else f"{kind}({part})"
         segment += "" if segment == "database" else f"({privilege['pattern']})"
@@ -114,7 +115,7 @@ def privileges(context: Context, names: list[str], kinds: list[str]) -> Iterator
             (role, user, segment, privilege["action"], resource, privilege["graph"], access)
         )
     for role, user, segment, action, resource, graph, access in sorted(found):
-        yield HeldPrivilege(access, action, resource, graph, segment, role, False, user)
+        yield PrivilegeRow(access, action, resource, graph, segment, role, False, user)
 
 
 class PrivilegeCommand(Row):
@@ -127,7 +128,7 @@ def commands(context: Context, names: list[str], kinds: list[str]) -> Iterator[P
     form = "REVOKE {} FROM {}" if "REVOKE" in kinds else "{} TO {}"
     found = {
         form.format(privilege_command(privilege), "$role" if user else quoted_name(role))
-        for privilege, role, user in _held(context, names, kinds)
+        for privilege, role, user in _selected_privileges(context, names, kinds)
     }
     yield from map(PrivilegeCommand, sorted(found))
 
@@ -158,6 +159,6 @@ def privilege_command(row: Map) -> str:
             words.append(f"ON HOME {on}")
         case on, graph:
             words += ["ON", on, _name(graph, r"\*")]
-    if "entities" in privilege.takes:
+    if "entities" in privilege.argument_kinds:
         words += [segment, _name(pattern)]
     return " ".join(words)

@@ -21,10 +21,12 @@ NO_SUCH_USER = (codes.ARGUMENT_ERROR, "42N09")
 USER_EXISTS = (codes.ARGUMENT_ERROR, "42N12")
 
 #: Finds the privileges that name a user, such as IMPERSONATE (ada).
-_NAMING = "MATCH (privilege:Privilege {segment: 'USER', pattern: $name})-[:OF_ROLE]->(role)"
-_DELETE_DUPLICATES = f"""{_NAMING}
+_PRIVILEGES_ON_USER = (
+    "MATCH (privilege:Privilege {segment: 'USER', pattern: $name})-[:OF_ROLE]->(role)"
+)
+_DELETE_DUPLICATES = f"""{_PRIVILEGES_ON_USER}
     WITH role, properties(privilege) AS content, collect(privilege) AS same
-    FOREACH (one IN tail(same) | DETACH DELETE one)"""
+    FOREACH (item IN tail(same) | DETACH DELETE item)"""
 
 
 def find_user(context: Context, name: str) -> dict[str, Any] | None:
@@ -38,7 +40,7 @@ def _update(context: Context, name: str, changes: dict[str, Any]) -> None:
     context.run("MERGE (user:User {name: $name}) SET user += $changes", name=name, changes=changes)
 
 
-def _ending_sessions(user: dict[str, Any]) -> dict[str, int]:
+def _invalidate_sessions(user: dict[str, Any]) -> dict[str, int]:
     """Returns the update that ends a user's sessions, even on a member that sees the user only after reactivation."""
     return {"sessionEpoch": user.get("sessionEpoch", 0) + 1}
 
@@ -47,7 +49,7 @@ def _delete(context: Context, name: str, verb: str) -> None:
     if name == current_user(context):
         raise Operation(verb, "user", name).failed("Deleting yourself is not allowed.")
     context.run("MATCH (user:User {name: $name}) DETACH DELETE user", name=name)
-    context.run(f"{_NAMING} DETACH DELETE privilege", name=name)
+    context.run(f"{_PRIVILEGES_ON_USER} DETACH DELETE privilege", name=name)
 
 
 def _is_hash(text: str) -> bool:
@@ -90,7 +92,7 @@ def define_user(
         raise operation.failed("User already exists.", USER_EXISTS)
     if mode == "alter" and not before:
         raise operation.failed("User does not exist.", NO_SUCH_USER)
-    # A token can name its user in any way, and a suspended user of that name locks it out.
+    # A token can carry any user name, and a suspended user with that name locks it out.
     if operation.verb == "create" and (not is_suspended or name in ("", "*")):
         _check_name(name)
     if is_replaced := mode == "replace" and bool(before):
@@ -108,7 +110,7 @@ def define_user(
     if operation.verb == "create":
         changes |= {"id": str(uuid4()), "passwordChangeRequired": True, "suspended": False}
     elif before and is_suspended:
-        changes |= _ending_sessions(before)
+        changes |= _invalidate_sessions(before)
     fields = {
         "password": password,
         "passwordChangeRequired": must_change_password,
@@ -157,7 +159,7 @@ def rename_user(context: Context, *, name: str, to: str, if_exists: bool) -> int
     if find_user(context, to):
         raise operation.failed(f"User '{to}' already exists.", USER_EXISTS)
     _check_name(to)
-    _update(context, name, {"name": to} | _ending_sessions(user))
-    context.run(f"{_NAMING} SET privilege.pattern = $to", name=name, to=to)
+    _update(context, name, {"name": to} | _invalidate_sessions(user))
+    context.run(f"{_PRIVILEGES_ON_USER} SET privilege.pattern = $to", name=name, to=to)
     context.run(_DELETE_DUPLICATES, name=to)
     return 1

@@ -17,8 +17,8 @@ from typing import Any
 
 import msgspec
 
-from samyama._engine.config.contradictions import contradictions
 from samyama._engine.config.schema import Settings, choices
+from samyama._engine.config.validation import find_violations
 
 __all__ = ["ENVIRONMENT_PREFIX", "ConfigError", "Loaded", "load"]
 
@@ -47,12 +47,12 @@ def load(
 
     Args:
         file: A TOML file. None means ``samyama.toml`` in the current directory, if there is one.
-        environment: Environment variables. None means those of the process.
+        environment: Environment variables. Defaults to ``os.environ``.
         flags: Values by ``section.key``; those that are None are ignored.
 
     Raises:
         ConfigError: there is an unknown key, a wrong type, a value out of bounds, or a
-            contradiction between settings.
+            conflict between settings.
 
     Example:
         >>> load(environment={}, flags={"listen.bolt": "127.0.0.1:17687"}).settings.listen.bolt
@@ -72,8 +72,8 @@ def load(
         settings = msgspec.convert(merged, Settings)
     except msgspec.ValidationError as error:
         raise ConfigError(_explain(str(error), origins)) from None
-    for contradiction in contradictions(settings):
-        raise ConfigError(contradiction)
+    for violation in find_violations(settings):
+        raise ConfigError(violation)
     return Loaded(settings, origins)
 
 

@@ -17,14 +17,14 @@ def with_absolute_paths(settings: Settings) -> Settings:
     """Return the settings with absolute paths. The name of such a setting ends in ``file`` or ``directory``."""
     sections = {
         name: replace(
-            section, **{key: _resolved(key, value) for key, value in asdict(section).items()}
+            section, **{key: _resolve_section(key, value) for key, value in asdict(section).items()}
         )
         for name, section in asdict(settings).items()
     }
     return replace(settings, **sections)
 
 
-def _resolved(key: str, value: Any) -> Any:
+def _resolve_section(key: str, value: Any) -> Any:
     match key.rpartition("_")[2]:
         case "directory" if value:
             return os.path.realpath(value)

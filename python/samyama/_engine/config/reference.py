@@ -12,7 +12,7 @@ from samyama._engine.config.schema import Member, Settings, choices
 
 __all__ = ["render"]
 
-HEAD = f"""# Configuration
+INTRODUCTION = f"""# Configuration
 
 Flags override environment variables (`{ENVIRONMENT_PREFIX}SECTION__KEY`), which override `samyama.toml`. Unknown
 settings are rejected. `samyama config show --origin` prints each value with its source. This page is generated
@@ -22,7 +22,7 @@ from `python/samyama/_engine/config/schema.py`.
 
 def render() -> str:
     """Return the whole page as Markdown."""
-    parts = [HEAD]
+    parts = [INTRODUCTION]
     defaults = Settings()
     for section in msgspec.structs.fields(Settings):
         kind = msgspec.inspect.type_info(section.type)

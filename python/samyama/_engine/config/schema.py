@@ -405,7 +405,7 @@ class Shares(_Section, frozen=True):
     database_percent: Annotated[
         _Percent,
         Meta(
-            description="The same for a database, if there are several, and also for the memory of its graph. Keep it"
+            description="Like user_percent, per database if there are several. Also covers graph memory. Keep it"
             " above user_percent, so that one user cannot take all of it."
         ),
     ] = 90

@@ -35,7 +35,7 @@ class Algorithm(Keys, kw_only=True):
     #: The name after ``gds.``.
     NAME: ClassVar[str]
     RESULT: ClassVar[type[Result]] = NodeResult
-    #: The keys of the modes ``mutate`` and ``write``, if they are not those of the result.
+    #: Overrides the result type's configuration keys for ``mutate`` and ``write`` modes.
     MODE_KEYS: ClassVar[Mapping[str, type[Keys]] | None] = None
     #: The columns of ``stream`` mode, and those that the other modes return besides timings.
     STREAM: ClassVar[str]

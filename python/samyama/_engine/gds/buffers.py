@@ -19,17 +19,17 @@ from samyama._engine.procedures import Context, Map, ProcedureError
 from samyama._engine.procedures.graph_arrays import Buffer, ProjectionBuffers
 from samyama._engine.procedures.requests import ReadProjection
 
-__all__ = ["lend", "stream_arrays"]
+__all__ = ["projection_buffers", "stream_arrays"]
 
-_PIECE_BYTES = 16 << 10
+_CHUNK_BYTES = 16 << 10
 _STREAM = "CALL gds.graph.arrays.stream($name, $labels, $types, $keys, $weight)"
 
 
-def lend(context: Context, request: ReadProjection) -> ProjectionBuffers:
+def projection_buffers(context: Context, request: ReadProjection) -> ProjectionBuffers:
     """Returns the engine's own memory on the leader. Another member gets a copy, which counts towards its statement."""
     fields = asdict(request)
     if not context.send(IsOnLeader()):
-        return _joined(context.run(_STREAM, **fields))
+        return _join_chunks(context.run(_STREAM, **fields))
     # Checks the execute privilege, so that all members behave the same.
     context.columns(_STREAM, **fields)
     return _arrays(Caller(context), request)
@@ -56,19 +56,19 @@ def stream_arrays(
         for key, (item_type, shape, buffer) in buffers.items():
             metadata = {"name": key, "isProperty": is_property, "type": item_type, "shape": shape}
             data = buffer.raw()
-            for first in range(0, max(len(data), 1), _PIECE_BYTES):
-                piece = bytes(data[first : first + _PIECE_BYTES])
-                yield metadata | {"hasStoredIds": are_stored, "bytes": piece}
+            for first in range(0, max(len(data), 1), _CHUNK_BYTES):
+                chunk = bytes(data[first : first + _CHUNK_BYTES])
+                yield metadata | {"hasStoredIds": are_stored, "bytes": chunk}
 
 
-def _joined(rows: list[dict[str, Any]]) -> ProjectionBuffers:
+def _join_chunks(rows: list[dict[str, Any]]) -> ProjectionBuffers:
     arrays: dict[str, Buffer] = {}
     properties: dict[str, Buffer] = {}
     for (is_property, key), group in groupby(rows, itemgetter("isProperty", "name")):
-        pieces = list(group)
-        data = PickleBuffer(b"".join(piece.pop("bytes") for piece in pieces))
+        chunks = list(group)
+        data = PickleBuffer(b"".join(chunk.pop("bytes") for chunk in chunks))
         buffers = properties if is_property else arrays
-        buffers[key] = pieces[0]["type"], tuple(pieces[0]["shape"]), data
+        buffers[key] = chunks[0]["type"], tuple(chunks[0]["shape"]), data
     return arrays, properties, rows[0]["hasStoredIds"]
 
 

@@ -114,7 +114,7 @@ class Caller:
         return user_id == self._user_id or self.engine.context.send(MayTerminate(user))
 
     def entries(self) -> list[Entry]:
-        """Returns the user's own projections, and those of the users whose transactions it may terminate."""
+        """Returns the projections of the caller, and of users whose transactions the caller may terminate."""
         found = sorted(self._catalog.entries.copy().items())
         return [entry for (owner, _), entry in found if self._may_manage(owner, entry.user)]
 

@@ -9,7 +9,7 @@ import msgspec
 
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Outcome, Weighted, seed_or_random
-from samyama._engine.gds.configuration import Count, Keys, Name, NodeId, NotNegative, Positive
+from samyama._engine.gds.configuration import Count, Keys, Name, NodeId, NonNegative, Positive
 from samyama._engine.gds.distribution import distribution
 from samyama._engine.gds.engine import Array
 from samyama._engine.gds.native import ORIENTATIONS, choice
@@ -25,7 +25,7 @@ _ITERATIONS = "ranIterations :: INTEGER, didConverge :: BOOLEAN"
 _SCALERS = ("NONE", "MINMAX", "MAX", "MEAN", "LOG", "STDSCORE", "CENTER", "L1NORM", "L2NORM")
 
 
-def _scored(graph: Subgraph, scores: Array, **statistics: object) -> Outcome:
+def _score_outcome(graph: Subgraph, scores: Array, **statistics: object) -> Outcome:
     return Outcome(
         NodeResult(graph, {"": scores}),
         lambda: {
@@ -41,7 +41,7 @@ class _Iterative(Weighted, kw_only=True):
     BYTES = (56, 12, 0)
 
     max_iterations: Positive = 20
-    tolerance: NotNegative = 1e-7
+    tolerance: NonNegative = 1e-7
     source_nodes: NodeId | list[NodeId] = msgspec.field(default_factory=list)
     scaler: str | dict[str, str] = "NONE"
 
@@ -58,7 +58,7 @@ class _Iterative(Weighted, kw_only=True):
         scores, rounds, has_converged = self.compute(graph, operation)
         if self.scaler != "NONE":
             scores = graph.engine.compute(ops.Scale(values=scores, scaler=self.scaler))
-        return _scored(graph, scores, ranIterations=rounds, didConverge=has_converged)
+        return _score_outcome(graph, scores, ranIterations=rounds, didConverge=has_converged)
 
 
 class PageRank(_Iterative, kw_only=True):
@@ -87,7 +87,7 @@ class ArticleRank(PageRank, kw_only=True):
 
 
 class Eigenvector(_Iterative, kw_only=True):
-    """Eigenvector centrality: the score of a node is proportional to the sum of those that point to it."""
+    """Eigenvector centrality: a node's score is proportional to the total score of the nodes that point to it."""
 
     NAME = "eigenvector"
 
@@ -111,7 +111,7 @@ class Degree(Weighted, kw_only=True):
     def run(self, graph: Subgraph) -> Outcome:
         self.orientation = choice(self.orientation, ORIENTATIONS, "orientation")
         operation = ops.DegreeCentrality(graph=self.topology(graph), orientation=self.orientation)
-        return _scored(graph, self.compute(graph, operation))
+        return _score_outcome(graph, self.compute(graph, operation))
 
 
 class Betweenness(Weighted, kw_only=True):
@@ -129,7 +129,7 @@ class Betweenness(Weighted, kw_only=True):
         operation = ops.Betweenness(
             graph=self.topology(graph), samples=self.sampling_size, seed=seed
         )
-        return _scored(graph, self.compute(graph, operation))
+        return _score_outcome(graph, self.compute(graph, operation))
 
 
 class Closeness(Algorithm, kw_only=True):
@@ -143,7 +143,7 @@ class Closeness(Algorithm, kw_only=True):
         operation = ops.Closeness(
             graph=self.topology(graph), is_wasserman_faust=self.use_wasserman_faust
         )
-        return _scored(graph, self.compute(graph, operation))
+        return _score_outcome(graph, self.compute(graph, operation))
 
 
 class _MutateSuffix(Keys, kw_only=True):
@@ -155,7 +155,7 @@ class _WriteSuffix(Keys, kw_only=True):
 
 
 class Hits(Algorithm, kw_only=True):
-    """HITS: a good authority has relationships from good hubs, and a good hub has them to good authorities."""
+    """HITS: good hubs point to good authorities, and good authorities are pointed to by good hubs."""
 
     NAME, STREAM, STATISTICS, BYTES = (
         "hits",
@@ -179,14 +179,15 @@ class Hits(Algorithm, kw_only=True):
         arrays = self.compute(graph, operation)
         keys = (self.auth_property, self.hub_property)
 
-        def streamed() -> list[Array]:
+        def stream_columns() -> list[Array]:
             operation = ops.ZipArrays(arrays=arrays, keys=keys)
             return [graph.engine.compute(operation, 192 * graph.node_count)]
 
         # GDS counts four steps for each iteration.
         statistics = {"ranIterations": 4 * self.hits_iterations, "didConverge": False}
         return Outcome(
-            NodeResult(graph, dict(zip(keys, arrays, strict=True)), streamed), lambda: statistics
+            NodeResult(graph, dict(zip(keys, arrays, strict=True)), stream_columns),
+            lambda: statistics,
         )
 
 

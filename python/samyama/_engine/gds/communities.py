@@ -10,7 +10,7 @@ import msgspec
 
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Outcome, Weighted, seed_or_random
-from samyama._engine.gds.configuration import Name, NotNegative, Positive
+from samyama._engine.gds.configuration import Name, NonNegative, Positive
 from samyama._engine.gds.distribution import distribution
 from samyama._engine.gds.engine import Array
 from samyama._engine.gds.projection import Subgraph
@@ -24,7 +24,7 @@ _COMPONENTS = "componentCount :: INTEGER, componentDistribution :: MAP"
 _COMMUNITIES = "communityCount :: INTEGER, communityDistribution :: MAP"
 
 
-def _grouped(
+def _community_result(
     graph: Subgraph,
     ids: Array,
     word: str,
@@ -33,7 +33,7 @@ def _grouped(
     is_consecutive: bool,
     **statistics: object,
 ) -> tuple[NodeResult, Any]:
-    """Returns the result for the group of each node, and the function for its statistics."""
+    """Returns each node's community, and a function that computes the statistics."""
 
     def group() -> tuple[Array, Array, Array]:
         operation = ops.GroupCommunities(communities=ids, size_min=size_min or 0)
@@ -50,7 +50,7 @@ def _grouped(
         }
 
     return NodeResult(
-        graph, {"": consecutive if is_consecutive else ids}, kept=selected if size_min else None
+        graph, {"": consecutive if is_consecutive else ids}, selected=selected if size_min else None
     ), summary
 
 
@@ -86,7 +86,7 @@ class Wcc(_Seeded, kw_only=True):
         )
         ids = self.compute(graph, operation)
         return Outcome(
-            *_grouped(
+            *_community_result(
                 graph,
                 ids,
                 "component",
@@ -106,7 +106,7 @@ class Scc(Algorithm, kw_only=True):
     def run(self, graph: Subgraph) -> Outcome:
         ids = self.compute(graph, ops.StrongComponents(graph=self.topology(graph)))
         return Outcome(
-            *_grouped(graph, ids, "component", None, is_consecutive=self.consecutive_ids)
+            *_community_result(graph, ids, "component", None, is_consecutive=self.consecutive_ids)
         )
 
 
@@ -137,7 +137,7 @@ class LabelPropagation(_Seeded, kw_only=True):
         statistics = {"ranIterations": rounds, "didConverge": has_converged}
         size_min = self.min_community_size
         return Outcome(
-            *_grouped(
+            *_community_result(
                 graph, ids, "community", size_min, is_consecutive=self.consecutive_ids, **statistics
             )
         )
@@ -151,7 +151,7 @@ class _Hierarchical(_Seeded, kw_only=True):
     BYTES = (128, 64, 0)
 
     max_levels: Annotated[int, msgspec.Meta(ge=1, le=1_000)] = 10
-    tolerance: NotNegative = 0.0001
+    tolerance: NonNegative = 0.0001
     include_intermediate_communities: bool = False
     min_community_size: Positive | None = None
 
@@ -178,7 +178,7 @@ class _Hierarchical(_Seeded, kw_only=True):
             seed=seed,
         )
         levels, modularities, has_converged = self.compute(graph, operation)
-        result, statistics = _grouped(
+        result, statistics = _community_result(
             graph,
             levels[-1],
             "community",
@@ -195,11 +195,11 @@ class _Hierarchical(_Seeded, kw_only=True):
             memory_bytes = graph.node_count * (96 + 32 * len(levels))
             lists = graph.engine.compute(ops.ZipArrays(arrays=levels), memory_bytes)
             columns, result = (levels[-1], lists), replace(result, properties={"": lists})
-        return Outcome(replace(result, streamed=lambda: columns), statistics)
+        return Outcome(replace(result, stream_columns=lambda: columns), statistics)
 
 
 class Louvain(_Hierarchical, kw_only=True):
-    """Louvain: communities with a high modularity, on several levels."""
+    """Louvain: hierarchical community detection by modularity optimization."""
 
     NAME = "louvain"
 
@@ -210,13 +210,13 @@ class Louvain(_Hierarchical, kw_only=True):
 
 
 class Leiden(_Hierarchical, kw_only=True):
-    """Leiden: connected communities with a high modularity, on several levels."""
+    """Leiden: hierarchical modularity optimization that guarantees connected communities."""
 
     NAME = "leiden"
     STATISTICS = f"didConverge :: BOOLEAN, nodeCount :: INTEGER, {_Hierarchical.STATISTICS}"
 
-    gamma: NotNegative = 1.0
-    theta: NotNegative = 0.01
+    gamma: NonNegative = 1.0
+    theta: NonNegative = 0.01
     random_seed: int | None = None
 
     def run(self, graph: Subgraph) -> Outcome:
@@ -246,7 +246,7 @@ class TriangleCount(Algorithm, kw_only=True):
 
 
 class LocalClusteringCoefficient(Algorithm, kw_only=True):
-    """Local clustering coefficient: the part of the pairs of a node's neighbors that are connected."""
+    """Local clustering coefficient: the fraction of a node's neighbor pairs that are connected."""
 
     NAME, BYTES = "localClusteringCoefficient", TriangleCount.BYTES
     STREAM = "nodeId :: INTEGER, localClusteringCoefficient :: FLOAT"

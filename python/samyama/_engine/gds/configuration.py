@@ -18,26 +18,26 @@ __all__ = [
     "Name",
     "Names",
     "NodeId",
-    "NotNegative",
+    "NonNegative",
     "Positive",
     "as_map",
-    "names_in",
+    "parse_names",
     "read",
     "read_all",
 ]
 
 Count = Annotated[int, msgspec.Meta(ge=0, le=2**31 - 1)]
 Positive = Annotated[int, msgspec.Meta(ge=1, le=2**31 - 1)]
-NotNegative = Annotated[float, msgspec.Meta(ge=0.0, le=1e150)]
+NonNegative = Annotated[float, msgspec.Meta(ge=0.0, le=1e150)]
 Fraction = Annotated[float, msgspec.Meta(ge=0.0, le=1.0)]
-#: The engine replaces a node by its id.
+#: The engine replaces a node with its id.
 NodeId = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1)]
 Name = Annotated[str, msgspec.Meta(min_length=1, max_length=1_000)]
 Names = Name | list[Name]
 
 
 class Keys(msgspec.Struct, rename="camel", kw_only=True):
-    """The base of a class whose fields are keys of a configuration."""
+    """Base class for configurations. Its fields are the keys."""
 
 
 class JobKeys(Keys, kw_only=True):
@@ -64,7 +64,7 @@ class JobKeys(Keys, kw_only=True):
 K = TypeVar("K", bound=Keys)
 
 
-def read_all(given: Map | None, *kinds: type[Keys]) -> list[Any]:
+def read_all(config: Map | None, *kinds: type[Keys]) -> list[Any]:
     """Returns an instance of each class. Null selects the default, and unknown keys are rejected."""
     known = {
         field.encode_name.lower(): (kind, field.encode_name)
@@ -72,7 +72,7 @@ def read_all(given: Map | None, *kinds: type[Keys]) -> list[Any]:
         for field in fields(kind)
     }
     parts: dict[type[Keys], dict[str, Any]] = {kind: {} for kind in kinds}
-    for key, value in (given or {}).items():
+    for key, value in (config or {}).items():
         if key.lower() not in known:
             names = sorted(name for _, name in known.values())
             similar = difflib.get_close_matches(key[:100], names, 1)
@@ -92,8 +92,8 @@ def read_all(given: Map | None, *kinds: type[Keys]) -> list[Any]:
         raise ProcedureError(f"invalid configuration: {str(error)[:500]}") from None
 
 
-def read(given: Map | None, kind: type[K]) -> K:
-    keys: K = read_all(given, kind)[0]
+def read(config: Map | None, kind: type[K]) -> K:
+    keys: K = read_all(config, kind)[0]
     return keys
 
 
@@ -102,10 +102,10 @@ def as_map(*parts: Keys) -> dict[str, Any]:
     return {key: value for part in parts for key, value in msgspec.to_builtins(part).items()}
 
 
-def names_in(given: object, what: str) -> list[str]:
+def parse_names(config: object, what: str) -> list[str]:
     """Returns a name or a list of names as a list without duplicates."""
     try:
-        names = msgspec.convert(given, Names)
+        names = msgspec.convert(config, Names)
     except msgspec.ValidationError:
         raise ProcedureError(f"{what} must be a name or a list of names") from None
     return [names] if isinstance(names, str) else list(dict.fromkeys(names))

@@ -8,12 +8,20 @@ from typing import Any
 
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.catalog import Caller
-from samyama._engine.gds.configuration import JobKeys, Keys, Name, as_map, names_in, read, read_all
+from samyama._engine.gds.configuration import (
+    JobKeys,
+    Keys,
+    Name,
+    as_map,
+    parse_names,
+    read,
+    read_all,
+)
 from samyama._engine.gds.declaration import Stopwatch, gds
 from samyama._engine.gds.engine import Array, Engine
 from samyama._engine.gds.modes import require_stored
 from samyama._engine.gds.native import AGGREGATIONS, choice
-from samyama._engine.gds.projection import Projection, Relationships, Subgraph, chosen
+from samyama._engine.gds.projection import Projection, Relationships, Subgraph, select_entries
 from samyama._engine.gds.results import add_relationships, write_node_property, write_relationships
 from samyama._engine.procedures import Map, ProcedureError
 
@@ -25,9 +33,9 @@ _ENDS = "sourceNodeId :: INTEGER, targetNodeId :: INTEGER, relationshipType :: S
 def _node_values(
     engine: Engine, projection: Projection, keys: list[str], labels: object
 ) -> dict[str, Subgraph]:
-    """Returns for each property the nodes that have it. With ``*`` these are the nodes of the labels that have all."""
-    properties = chosen(keys, projection.node_properties, "node properties")
-    names = names_in(labels or "*", "`nodeLabels`")
+    """Returns the nodes that have each property. ``*`` selects the labels that have all the properties."""
+    properties = select_entries(keys, projection.node_properties, "node properties")
+    names = parse_names(labels or "*", "`nodeLabels`")
     if "*" in names:
         names = [
             label
@@ -46,10 +54,10 @@ class _StreamKeys(JobKeys, kw_only=True):
 
 
 def _stream_nodes(
-    caller: Caller, name: str, keys: list[str], labels: object, given: Map, *, has_key: bool
+    caller: Caller, name: str, keys: list[str], labels: object, config: Map, *, has_key: bool
 ) -> None:
     engine, projection, label_lists = caller.engine, caller.get(name), None
-    if read(given, _StreamKeys).list_node_labels:
+    if read(config, _StreamKeys).list_node_labels:
         memory_bytes = 96 * projection.ids.count + 8 * sum(
             positions.memory_bytes for positions in projection.labels.values()
         )
@@ -69,19 +77,19 @@ def _stream_nodes(
     " :: (nodeId :: INTEGER, nodeProperty :: STRING, propertyValue :: ANY, nodeLabels :: LIST<STRING>)"
 )
 def stream_node_properties(
-    caller: Caller, name: str, keys: object, labels: object, given: Map
+    caller: Caller, name: str, keys: object, labels: object, config: Map
 ) -> None:
     """A row for each node of a projection and each of these properties."""
-    _stream_nodes(caller, name, names_in(keys, "`nodeProperties`"), labels, given, has_key=True)
+    _stream_nodes(caller, name, parse_names(keys, "`nodeProperties`"), labels, config, has_key=True)
 
 
 @gds(
     f"gds.graph.nodeProperty.stream(graphName :: STRING, nodeProperties :: STRING, {_LABELS})"
     " :: (nodeId :: INTEGER, propertyValue :: ANY, nodeLabels :: LIST<STRING>)"
 )
-def stream_node_property(caller: Caller, name: str, key: str, labels: object, given: Map) -> None:
+def stream_node_property(caller: Caller, name: str, key: str, labels: object, config: Map) -> None:
     """One property of each node of a projection."""
-    _stream_nodes(caller, name, [key], labels, given, has_key=False)
+    _stream_nodes(caller, name, [key], labels, config, has_key=False)
 
 
 @gds(
@@ -93,9 +101,11 @@ def get_node_property(caller: Caller, name: str, node: object, key: str, label: 
     if not isinstance(node, int) or isinstance(node, bool):
         raise ProcedureError("`nodeId` must be a node or its id")
     engine, projection = caller.engine, caller.get(name)
-    found = chosen([key], projection.node_properties, "node properties").get(key)
+    found = select_entries([key], projection.node_properties, "node properties").get(key)
     (position,) = Subgraph(engine, projection, "*", ()).find([node], "nodeId")
-    for label_name, positions in chosen([label or "*"], projection.labels, "`nodeLabel`").items():
+    for label_name, positions in select_entries(
+        [label or "*"], projection.labels, "`nodeLabel`"
+    ).items():
         if (
             found
             and label_name in found.labels
@@ -111,12 +121,12 @@ def get_node_property(caller: Caller, name: str, node: object, key: str, label: 
     writes=True,
 )
 def write_node_properties(
-    caller: Caller, name: str, properties: Any, labels: object, given: Map
+    caller: Caller, name: str, properties: Any, labels: object, config: Map
 ) -> Iterator[Map]:
-    """Write properties of a projection to the database, in transactions of their own. A map gives them other keys."""
+    """Write projected properties to the database in separate transactions. Pass a map to rename them."""
     stopwatch, job, projection, renamed = (
         Stopwatch(),
-        read(given, JobKeys),
+        read(config, JobKeys),
         caller.get(name),
         dict[str, str](),
     )
@@ -144,10 +154,10 @@ def write_node_properties(
     }
 
 
-def _name(given: object) -> str:
-    if not isinstance(given, str) or given == "*":
+def _name(config: object) -> str:
+    if not isinstance(config, str) or config == "*":
         raise ProcedureError("a property must be given by its name")
-    return names_in(given, "a property")[0]
+    return parse_names(config, "a property")[0]
 
 
 class _DropKeys(JobKeys, kw_only=True):
@@ -159,13 +169,13 @@ class _DropKeys(JobKeys, kw_only=True):
     " :: (graphName :: STRING, nodeProperties :: LIST<STRING>, propertiesRemoved :: INTEGER)"
 )
 def drop_node_properties(
-    caller: Caller, name: str, properties: object, given: Map
+    caller: Caller, name: str, properties: object, config: Map
 ) -> Iterator[Map]:
-    """Free properties of a projection."""
-    projection, keys = caller.get(name), names_in(properties, "`nodeProperties`")
-    if not read(given, _DropKeys).fail_if_missing:
+    """Drop node properties from a projection."""
+    projection, keys = caller.get(name), parse_names(properties, "`nodeProperties`")
+    if not read(config, _DropKeys).fail_if_missing:
         keys = [key for key in keys if key in projection.node_properties]
-    dropped = chosen(keys, projection.node_properties, "node properties")
+    dropped = select_entries(keys, projection.node_properties, "node properties")
     for key in dropped:
         projection.node_properties.pop(key, None)
     projection.modified_at = datetime.now(UTC)
@@ -184,12 +194,12 @@ def _ids(engine: Engine, projection: Projection, relationships: Relationships) -
 
 
 def _stream_relationships(
-    caller: Caller, name: str, keys: list[str], types: object, given: Map, *, has_key: bool
+    caller: Caller, name: str, keys: list[str], types: object, config: Map, *, has_key: bool
 ) -> None:
     """With ``*``, it streams the types that have all the properties."""
-    read(given, JobKeys)
-    projection, names = caller.get(name), names_in(types or "*", "`relationshipTypes`")
-    selected = chosen(names, projection.relationships, "`relationshipTypes`")
+    read(config, JobKeys)
+    projection, names = caller.get(name), parse_names(types or "*", "`relationshipTypes`")
+    selected = select_entries(names, projection.relationships, "`relationshipTypes`")
     matching = {
         type_name: rels
         for type_name, rels in selected.items()
@@ -208,9 +218,9 @@ def _stream_relationships(
 
 
 @gds(f"gds.graph.relationships.stream(graphName :: STRING, {_TYPES}) :: ({_ENDS})")
-def stream_relationships(caller: Caller, name: str, types: object, given: Map) -> None:
+def stream_relationships(caller: Caller, name: str, types: object, config: Map) -> None:
     """The relationships of a projection."""
-    _stream_relationships(caller, name, [], types, given, has_key=False)
+    _stream_relationships(caller, name, [], types, config, has_key=False)
 
 
 @gds(
@@ -218,10 +228,10 @@ def stream_relationships(caller: Caller, name: str, types: object, given: Map) -
     f" :: ({_ENDS}, propertyValue :: FLOAT)"
 )
 def stream_relationship_property(
-    caller: Caller, name: str, key: str, types: object, given: Map
+    caller: Caller, name: str, key: str, types: object, config: Map
 ) -> None:
     """The relationships of a projection, with one property."""
-    _stream_relationships(caller, name, [key], types, given, has_key=False)
+    _stream_relationships(caller, name, [key], types, config, has_key=False)
 
 
 @gds(
@@ -229,29 +239,29 @@ def stream_relationship_property(
     f" :: ({_ENDS}, relationshipProperty :: STRING, propertyValue :: FLOAT)"
 )
 def stream_relationship_properties(
-    caller: Caller, name: str, keys: object, types: object, given: Map
+    caller: Caller, name: str, keys: object, types: object, config: Map
 ) -> None:
     """A row for each relationship of a projection and each of these properties."""
     if not keys:
         raise ProcedureError("`relationshipProperties` must not be empty")
     _stream_relationships(
-        caller, name, names_in(keys, "`relationshipProperties`"), types, given, has_key=True
+        caller, name, parse_names(keys, "`relationshipProperties`"), types, config, has_key=True
     )
 
 
-def _type_named(projection: Projection, name: str) -> Relationships:
-    return chosen([_name(name)], projection.relationships, "relationship type")[name]
+def _find_type(projection: Projection, name: str) -> Relationships:
+    return select_entries([_name(name)], projection.relationships, "relationship type")[name]
 
 
 def _write_type(
-    caller: Caller, name: str, type_name: str, keys: list[str], given: Map
+    caller: Caller, name: str, type_name: str, keys: list[str], config: Map
 ) -> dict[str, Any]:
-    stopwatch, job, projection = Stopwatch(), read(given, JobKeys), caller.get(name)
+    stopwatch, job, projection = Stopwatch(), read(config, JobKeys), caller.get(name)
     require_stored(projection)
-    relationships = _type_named(projection, type_name)
+    relationships = _find_type(projection, type_name)
     properties = {
         key: prop.values
-        for key, prop in chosen(keys, relationships.properties, "properties").items()
+        for key, prop in select_entries(keys, relationships.properties, "properties").items()
     }
     with caller.job("WriteRelationships", job):
         sources, targets = _ids(caller.engine, projection, relationships)
@@ -266,20 +276,22 @@ def _write_type(
     }
 
 
-_WRITTEN = "relationshipsWritten :: INTEGER, propertiesWritten :: INTEGER, configuration :: MAP"
+_WRITE_COLUMNS = (
+    "relationshipsWritten :: INTEGER, propertiesWritten :: INTEGER, configuration :: MAP"
+)
 
 
 @gds(
     "gds.graph.relationship.write(graphName :: STRING, relationshipType :: STRING, relationshipProperty = '' :: STRING,"
     " configuration = {} :: MAP) :: (writeMillis :: INTEGER, graphName :: STRING, relationshipType :: STRING,"
-    f" relationshipProperty :: STRING, {_WRITTEN})",
+    f" relationshipProperty :: STRING, {_WRITE_COLUMNS})",
     writes=True,
 )
 def write_relationship(
-    caller: Caller, name: str, type_name: str, key: str | None, given: Map
+    caller: Caller, name: str, type_name: str, key: str | None, config: Map
 ) -> Iterator[Map]:
-    """Create the relationships of one type of a projection in the database, in transactions of their own."""
-    yield _write_type(caller, name, type_name, [key] if key else [], given) | {
+    """Write a projected relationship type to the database in separate transactions."""
+    yield _write_type(caller, name, type_name, [key] if key else [], config) | {
         "relationshipProperty": key or None
     }
 
@@ -287,15 +299,15 @@ def write_relationship(
 @gds(
     "gds.graph.relationshipProperties.write(graphName :: STRING, relationshipType :: STRING,"
     " relationshipProperties :: LIST<STRING>, configuration = {} :: MAP) :: (writeMillis :: INTEGER,"
-    f" graphName :: STRING, relationshipType :: STRING, relationshipProperties :: LIST<STRING>, {_WRITTEN})",
+    f" graphName :: STRING, relationshipType :: STRING, relationshipProperties :: LIST<STRING>, {_WRITE_COLUMNS})",
     writes=True,
 )
 def write_relationship_properties(
-    caller: Caller, name: str, type_name: str, keys: object, given: Map
+    caller: Caller, name: str, type_name: str, keys: object, config: Map
 ) -> Iterator[Map]:
     """Write a projection's relationships with several properties."""
-    names = names_in(keys, "`relationshipProperties`")
-    yield _write_type(caller, name, type_name, names, given) | {"relationshipProperties": names}
+    names = parse_names(keys, "`relationshipProperties`")
+    yield _write_type(caller, name, type_name, names, config) | {"relationshipProperties": names}
 
 
 @gds(
@@ -303,9 +315,9 @@ def write_relationship_properties(
     " relationshipType :: STRING, deletedRelationships :: INTEGER, deletedProperties :: MAP)"
 )
 def drop_relationships(caller: Caller, name: str, type_name: str) -> Iterator[Map]:
-    """Free one type of a projection."""
+    """Drop a relationship type from a projection."""
     projection = caller.get(name)
-    dropped = _type_named(projection, type_name)
+    dropped = _find_type(projection, type_name)
     projection.relationships.pop(type_name, None)
     projection.modified_at = datetime.now(UTC)
     yield {
@@ -319,7 +331,7 @@ def drop_relationships(caller: Caller, name: str, type_name: str) -> Iterator[Ma
 class _UndirectedKeys(Keys, kw_only=True):
     relationship_type: Name
     mutate_relationship_type: Name
-    #: One for all properties, or one for each. The default is that of the projection.
+    #: A single aggregation, or one per property. Defaults to the projection's.
     aggregation: str | dict[Name, str] | None = None
 
     def aggregations(self, source: Relationships) -> tuple[str, ...] | None:
@@ -329,7 +341,7 @@ class _UndirectedKeys(Keys, kw_only=True):
             if isinstance(requested, dict)
             else dict.fromkeys(source.properties, requested)
         )
-        chosen(by_key, source.properties, "properties")
+        select_entries(by_key, source.properties, "properties")
         found = [by_key.get(key) or prop.aggregation for key, prop in source.properties.items()]
         words = [
             choice(word, AGGREGATIONS, "aggregation")
@@ -346,14 +358,14 @@ class _UndirectedKeys(Keys, kw_only=True):
     " INTEGER, relationshipsWritten :: INTEGER, mutateMillis :: INTEGER, postProcessingMillis :: INTEGER,"
     " preProcessingMillis :: INTEGER, computeMillis :: INTEGER, configuration :: MAP)"
 )
-def to_undirected(caller: Caller, name: str, given: Map) -> Iterator[Map]:
+def to_undirected(caller: Caller, name: str, config: Map) -> Iterator[Map]:
     """Add an undirected copy of one type to a projection."""
     stopwatch, (keys, job), projection = (
         Stopwatch(),
-        read_all(given, _UndirectedKeys, JobKeys),
+        read_all(config, _UndirectedKeys, JobKeys),
         caller.get(name),
     )
-    source = _type_named(projection, keys.relationship_type)
+    source = _find_type(projection, keys.relationship_type)
     if source.is_undirected:
         raise ProcedureError(
             f"The specified relationship type `{keys.relationship_type}` is already undirected."

@@ -11,7 +11,7 @@ from samyama._cypher.procedures.signature import Procedure, parse_signature
 from samyama._engine.gds.catalog import Caller
 from samyama._engine.procedures import Context, Map, ProcedureError
 
-__all__ = ["ESTIMATE", "GdsProcedure", "Stopwatch", "declare", "estimate_row", "gds", "size_text"]
+__all__ = ["ESTIMATE", "GdsProcedure", "Stopwatch", "declare", "estimate_row", "gds", "format_size"]
 
 #: Takes a :class:`Caller` and the arguments. Returns rows keyed by column name, or has the engine emit them.
 Body = Callable[..., Iterable[Map] | None]
@@ -53,7 +53,7 @@ def declare(
     projects_graph: bool = False,
     engine_arguments: tuple[str, ...] = (),
 ) -> GdsProcedure:
-    """A procedure that ``writes`` commits transactions of its own."""
+    """A procedure that ``writes`` commits its own transactions."""
     name, arguments, columns = parse_signature(signature)
     declaration = Procedure(
         name,
@@ -100,7 +100,7 @@ class Stopwatch:
         return int(1000 * (self._began_s - began_s))
 
 
-def size_text(size_bytes: int) -> str:
+def format_size(size_bytes: int) -> str:
     """Formats a size as GDS does.
 
     >>> size_text(624), size_text(4_840_240)
@@ -116,7 +116,7 @@ def size_text(size_bytes: int) -> str:
 def estimate_row(caller: Caller, size_bytes: int, nodes: int, relationships: int) -> Map:
     """Returns the columns of ``ESTIMATE``. There is one figure: the memory that the call would reserve."""
     size_bytes = min(size_bytes, 2**62)
-    text, share = size_text(size_bytes), size_bytes / caller.memory_bytes_max
+    text, share = format_size(size_bytes), size_bytes / caller.memory_bytes_max
     return {
         "requiredMemory": text,
         "treeView": f"Memory Estimation: {text}\n",

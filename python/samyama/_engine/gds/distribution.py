@@ -1,4 +1,4 @@
-"""Summarizes numbers by their mean and percentiles. The percentiles are exact, where those of GDS are approximate."""
+"""Summarizes numbers by their mean and percentiles. Unlike in GDS, the percentiles are exact."""
 
 from __future__ import annotations
 

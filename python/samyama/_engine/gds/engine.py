@@ -1,4 +1,4 @@
-"""Runs the operations of ``crates/algorithms`` in the statement that has called a procedure."""
+"""Runs the operations of ``crates/algorithms`` in the calling statement."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class Engine:
         )
 
     def gather(self, values: Array, positions: Array | None) -> Array:
-        """Returns the values at some positions. None means all."""
+        """Returns the values at the given positions. None means all."""
         if positions is None:
             return values
         memory_bytes = values.memory_bytes * positions.count // max(values.count, 1)

@@ -11,7 +11,7 @@ from msgspec import field
 
 from samyama._engine.gds.algorithm import Algorithm, Size
 from samyama._engine.gds.catalog import Caller
-from samyama._engine.gds.configuration import JobKeys, Keys, Names, as_map, names_in, read_all
+from samyama._engine.gds.configuration import JobKeys, Keys, Names, as_map, parse_names, read_all
 from samyama._engine.gds.declaration import ESTIMATE, GdsProcedure, Stopwatch, declare, estimate_row
 from samyama._engine.gds.native import NativeKeys, NativeProjection, SizeKeys
 from samyama._engine.gds.projection import Projection, Subgraph
@@ -37,20 +37,20 @@ class SubgraphKeys(Keys, kw_only=True):
 
 
 class _AnonymousKeys(Keys, kw_only=True):
-    """A projection without a name, which lasts for one call."""
+    """An anonymous projection, which lasts for one call."""
 
     node_projection: Any = "*"
     relationship_projection: Any = "*"
 
 
 def _native(
-    caller: Caller, given: object, *kinds: type[Keys]
+    caller: Caller, config: object, *kinds: type[Keys]
 ) -> tuple[NativeProjection, list[Any]]:
-    if not isinstance(given, Mapping):
+    if not isinstance(config, Mapping):
         raise ProcedureError(
             "the graph must be a name, or a map with `nodeProjection` and `relationshipProjection`"
         )
-    what, keys, *others = read_all(given, _AnonymousKeys, NativeKeys, *kinds)
+    what, keys, *others = read_all(config, _AnonymousKeys, NativeKeys, *kinds)
     return NativeProjection(
         caller.engine, what.node_projection, what.relationship_projection, keys
     ), others
@@ -59,11 +59,14 @@ def _native(
 def subgraph_of(caller: Caller, graph: object, keys: SubgraphKeys) -> Subgraph:
     """``graph`` is the name of a projection, or describes one."""
     projection = caller.get(graph) if isinstance(graph, str) else _native(caller, graph)[0].load()
-    labels = names_in(keys.node_labels, "`nodeLabels`")
+    labels = parse_names(keys.node_labels, "`nodeLabels`")
     if not labels:
         raise ProcedureError("`nodeLabels` must not be empty")
     return Subgraph(
-        caller.engine, projection, labels, names_in(keys.relationship_types, "`relationshipTypes`")
+        caller.engine,
+        projection,
+        labels,
+        parse_names(keys.relationship_types, "`relationshipTypes`"),
     )
 
 
@@ -79,14 +82,14 @@ def mode_keys(kind: type[Algorithm]) -> Mapping[str, type[Keys]]:
     return kind.MODE_KEYS or kind.RESULT.KEYS
 
 
-def _read(kind: type[Algorithm], mode: str, given: Map) -> list[Any]:
-    return read_all(given, kind, mode_keys(kind).get(mode, Keys), SubgraphKeys, JobKeys)
+def _read(kind: type[Algorithm], mode: str, config: Map) -> list[Any]:
+    return read_all(config, kind, mode_keys(kind).get(mode, Keys), SubgraphKeys, JobKeys)
 
 
 def _run(
-    kind: type[Algorithm], mode: str, caller: Caller, graph: object, given: Map
+    kind: type[Algorithm], mode: str, caller: Caller, graph: object, config: Map
 ) -> Iterator[Map]:
-    stopwatch, (algorithm, mode_keys, selection, job) = Stopwatch(), _read(kind, mode, given)
+    stopwatch, (algorithm, mode_keys, selection, job) = Stopwatch(), _read(kind, mode, config)
     if mode == "mutate" and not isinstance(graph, str):
         raise ProcedureError("mutate mode requires a named projection")
     with caller.job(kind.NAME, job):
@@ -111,15 +114,15 @@ def _run(
 
 
 def _estimate(
-    kind: type[Algorithm], mode: str, caller: Caller, graph: object, given: Map
+    kind: type[Algorithm], mode: str, caller: Caller, graph: object, config: Map
 ) -> Iterator[Map]:
-    algorithm, _, selection, job = _read(kind, mode, given)
+    algorithm, _, selection, job = _read(kind, mode, config)
     counted: Subgraph | NativeProjection
     if isinstance(graph, str):
         counted, projection_bytes = subgraph_of(caller, graph, selection), 0
     else:
         counted, (size, _) = _native(caller, graph, SizeKeys, JobKeys)
-        counted.assume(size)
+        counted.override_counts(size)
         projection_bytes = counted.memory_bytes
     nodes, relationships = counted.node_count, counted.relationship_count
     threads = min(caller.engine.threads, job.concurrency or caller.engine.threads)

@@ -1,4 +1,4 @@
-"""Projects the nodes with some labels, and the relationships of some types between them."""
+"""Native projections, which select nodes by label and relationships by type."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import msgspec
 
 from samyama._base.escaping import quoted_name
 from samyama._engine.gds import operations as ops
-from samyama._engine.gds.configuration import Count, Keys, Name, as_map, names_in, read
+from samyama._engine.gds.configuration import Count, Keys, Name, as_map, parse_names, read
 from samyama._engine.gds.engine import Array, Engine
 from samyama._engine.gds.projection import (
     ALL,
@@ -27,15 +27,15 @@ __all__ = ["AGGREGATIONS", "ORIENTATIONS", "NativeKeys", "NativeProjection", "Si
 ORIENTATIONS = ("NATURAL", "REVERSE", "UNDIRECTED")
 AGGREGATIONS = ("DEFAULT", "NONE", "SINGLE", "SUM", "MIN", "MAX", "COUNT")
 _NEUTRAL_ELEMENTS = {"SUM": 0.0, "MIN": math.inf, "MAX": -math.inf}
-#: A long list as a default value counts as several.
+#: A long list default counts as several properties.
 _PROPERTIES_MAX = 2_000
 
 
-def choice(given: str, choices: tuple[str, ...], what: str) -> str:
+def choice(config: str, choices: tuple[str, ...], what: str) -> str:
     """Returns a word in upper case, which must be among the choices."""
-    if given.upper() not in choices:
-        raise ProcedureError(f"`{what}` must be one of {', '.join(choices)}, got `{given[:100]}`")
-    return given.upper()
+    if config.upper() not in choices:
+        raise ProcedureError(f"`{what}` must be one of {', '.join(choices)}, got `{config[:100]}`")
+    return config.upper()
 
 
 class NativeKeys(Keys, kw_only=True):
@@ -86,10 +86,10 @@ class _TypeKeys(Keys, kw_only=True):
     properties: Any = None
 
 
-def _entries(given: object, kind: type[Keys], what: str) -> dict[str, Any]:
+def _entries(config: object, kind: type[Keys], what: str) -> dict[str, Any]:
     """Reads a name, a map from new names to names or to keys, or a list of these. The first key is the name."""
     found, first_key = dict[str, Any](), kind.__struct_encode_fields__[0]
-    for item in [] if given is None else given if isinstance(given, list) else [given]:
+    for item in [] if config is None else config if isinstance(config, list) else [config]:
         if isinstance(item, str):
             item = {ALL if item == "*" and first_key != "property" else item: item}
         if not isinstance(item, Mapping):
@@ -99,7 +99,7 @@ def _entries(given: object, kind: type[Keys], what: str) -> dict[str, Any]:
                 raise ProcedureError(f"{what} has more than {NAMES_MAX} names")
             if name in found or name == "*" or not isinstance(keys, str | Mapping):
                 raise ProcedureError(f"{what} must have `{name[:100]}` once, with a name or a map")
-            names_in(name, what)
+            parse_names(name, what)
             keys = {first_key: keys} if isinstance(keys, str) else keys
             has_first = any(key.lower() == first_key for key in keys)
             found[name] = read(keys if has_first else {first_key: name, **keys}, kind)
@@ -155,12 +155,12 @@ class NativeProjection:
             )
         self._values = 0
         for label in self._labels.values():
-            label.properties = self._counted(
+            label.properties = self._count_properties(
                 _properties(label.properties, keys.node_properties, _NodePropertyKeys)
             )
         for spec in self._types.values():
             spec.orientation = choice(spec.orientation, ORIENTATIONS, "orientation")
-            spec.properties = self._counted(
+            spec.properties = self._count_properties(
                 _properties(
                     spec.properties, keys.relationship_properties, _RelationshipPropertyKeys
                 )
@@ -177,7 +177,7 @@ class NativeProjection:
         self.node_count = min(sum(self._label_counts), self._count("(n{})", "*"))
         self.relationship_count = sum(self._type_counts.values())
 
-    def _counted(self, properties: dict[str, Any]) -> dict[str, Any]:
+    def _count_properties(self, properties: dict[str, Any]) -> dict[str, Any]:
         """Common properties are repeated for each label and type, in unaccounted memory."""
         defaults = (mapping.default_value for mapping in properties.values())
         self._values += sum(
@@ -189,7 +189,7 @@ class NativeProjection:
             )
         return properties
 
-    def assume(self, size: SizeKeys) -> None:
+    def override_counts(self, size: SizeKeys) -> None:
         """Replaces the counts, for an estimate."""
         if size.node_count is not None:
             self.node_count, self._label_counts = size.node_count, [size.node_count]
@@ -248,7 +248,7 @@ class NativeProjection:
             + sum(map(self._relationships_bytes, self._types))
         )
 
-    def described(self) -> dict[str, Any]:
+    def describe(self) -> dict[str, Any]:
         return {
             "nodeProjection": {name: as_map(spec) for name, spec in self._labels.items()},
             "relationshipProjection": {name: as_map(spec) for name, spec in self._types.items()},
@@ -265,7 +265,7 @@ class NativeProjection:
             labels,
             {name: self._load_property(name, ids, labels) for name in keys},
             {name: self._load_relationships(name, ids) for name in self._types},
-            self.described(),
+            self.describe(),
         )
 
     def _load_property(self, name: str, ids: Array, labels: Mapping[str, Array]) -> NodeProperty:

@@ -83,7 +83,7 @@ class Dijkstra(SingleSource, kw_only=True):
 
 
 class AStar(SingleSource, kw_only=True):
-    """A*: the cheapest path between two nodes, if no weight is less than the distance of its nodes in nautical
+    """A*: the cheapest path between two nodes, if no weight is less than the distance between its nodes in nautical
     miles.
     """
 
@@ -120,7 +120,7 @@ class Yens(SingleSource, kw_only=True):
 
 
 class Bfs(Algorithm, kw_only=True):
-    """Breadth-first search: the nodes in the order of their distance, up to the first of `targetNodes`."""
+    """Breadth-first search: the nodes in order of distance, up to the first of `targetNodes`."""
 
     NAME, RESULT, BYTES = "bfs", TraversalResult, (72, 0, 0)
     STREAM = "sourceNode :: INTEGER, nodeIds :: LIST<INTEGER>, path :: PATH"

@@ -54,9 +54,9 @@ class _AllPairsKeys(Keys, kw_only=True):
     "gds.allShortestPaths.stream(graphName :: ANY, configuration = {} :: MAP)"
     " :: (sourceNodeId :: INTEGER, targetNodeId :: INTEGER, distance :: FLOAT)"
 )
-def all_pairs(caller: Caller, name: object, given: Map) -> None:
+def all_pairs(caller: Caller, name: object, config: Map) -> None:
     """The cost of the cheapest path from each node to each other node that it reaches."""
-    keys, selection, job = read_all(given, _AllPairsKeys, SubgraphKeys, JobKeys)
+    keys, selection, job = read_all(config, _AllPairsKeys, SubgraphKeys, JobKeys)
     with caller.job("allShortestPaths", job):
         engine, graph = caller.engine, subgraph_of(caller, name, selection)
         topology = graph.topology(keys.relationship_weight_property)
@@ -82,7 +82,7 @@ def list_all(_: Caller, part: str | None) -> list[Map]:
     declarations = (proc.declaration for proc in procedures())
     found = [(proc.name, proc.description, proc.signature, "procedure") for proc in declarations]
     found += [
-        (function.name, function.about, function.signature, "function")
+        (function.name, function.description, function.signature, "function")
         for function in FUNCTIONS
         if function.name.startswith("gds.")
     ]
@@ -95,7 +95,7 @@ def list_all(_: Caller, part: str | None) -> list[Map]:
     " progress :: STRING, progressBar :: STRING, status :: STRING, timeStarted :: LOCAL TIME, elapsedTime :: STRING)"
 )
 def list_progress(caller: Caller, job_id: str | None) -> Iterator[Map]:
-    """Your running calls on this database, and those of the users whose transactions you may terminate."""
+    """Running jobs on this database that belong to you, or to users whose transactions you may terminate."""
     jobs = [job for job in caller.jobs() if not job_id or job.id == job_id]
     if job_id and not jobs:
         raise ProcedureError(f"No task with job id `{job_id[:100]}` was found.")
@@ -115,7 +115,7 @@ def list_progress(caller: Caller, job_id: str | None) -> Iterator[Map]:
 
 @gds("gds.debug.sysInfo() :: (key :: STRING, value :: ANY)")
 def system_information(caller: Caller) -> list[Map]:
-    """What clients ask about the library."""
+    """Library information for GDS clients."""
     (row,) = caller.engine.context.run("RETURN gds.version() AS version")
     facts = {"gdsVersion": row["version"], "gdsEdition": "Samyama", "availableCPUs": os.cpu_count()}
     return [{"key": key, "value": value} for key, value in facts.items()]
@@ -125,5 +125,5 @@ def system_information(caller: Caller) -> list[Map]:
     "gds.debug.arrow() :: (running :: BOOLEAN, enabled :: BOOLEAN, listenAddress :: STRING, versions :: LIST<STRING>)"
 )
 def arrow_status(_: Caller) -> Iterator[Map]:
-    """There is no server for Arrow Flight, so clients use Cypher."""
+    """Reports that Arrow Flight is unavailable, so clients use Cypher."""
     yield {"running": False, "enabled": False, "listenAddress": "", "versions": []}

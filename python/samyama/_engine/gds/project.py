@@ -9,8 +9,8 @@ from msgspec import field
 
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.catalog import Caller, Entry
-from samyama._engine.gds.configuration import JobKeys, Keys, Name, as_map, names_in, read_all
-from samyama._engine.gds.declaration import ESTIMATE, Stopwatch, estimate_row, gds, size_text
+from samyama._engine.gds.configuration import JobKeys, Keys, Name, as_map, parse_names, read_all
+from samyama._engine.gds.declaration import ESTIMATE, Stopwatch, estimate_row, format_size, gds
 from samyama._engine.gds.distribution import distribution
 from samyama._engine.gds.native import NativeKeys, NativeProjection, SizeKeys
 from samyama._engine.gds.projection import (
@@ -22,18 +22,18 @@ from samyama._engine.gds.projection import (
 )
 from samyama._engine.procedures import Map, ProcedureError
 
-_PROJECTED = "graphName :: STRING, nodeCount :: INTEGER, relationshipCount :: INTEGER, projectMillis :: INTEGER"
-_DESCRIBED = (
+_PROJECT_COLUMNS = "graphName :: STRING, nodeCount :: INTEGER, relationshipCount :: INTEGER, projectMillis :: INTEGER"
+_LIST_COLUMNS = (
     "graphName :: STRING, database :: STRING, databaseLocation :: STRING, memoryUsage :: STRING,"
     " sizeInBytes :: INTEGER, nodeCount :: INTEGER, relationshipCount :: INTEGER, configuration :: MAP,"
     " density :: FLOAT, creationTime :: ZONED DATETIME, modificationTime :: ZONED DATETIME, schema :: MAP,"
     " schemaWithOrientation :: MAP"
 )
-#: The memory of the description of one property of one label.
+#: The memory for one schema entry (a label and a property).
 _SCHEMA_ENTRY_BYTES = 160
 
 
-def _added(
+def _register(
     caller: Caller, name: str, projection: Projection, stopwatch: Stopwatch
 ) -> dict[str, Any]:
     caller.add(name, projection)
@@ -47,18 +47,18 @@ def _added(
 
 @gds(
     "gds.graph.project(graphName :: STRING, nodeProjection :: ANY, relationshipProjection :: ANY,"
-    f" configuration = {{}} :: MAP) :: (nodeProjection :: MAP, relationshipProjection :: MAP, {_PROJECTED})",
+    f" configuration = {{}} :: MAP) :: (nodeProjection :: MAP, relationshipProjection :: MAP, {_PROJECT_COLUMNS})",
     projects_graph=True,
 )
 def project(
-    caller: Caller, name: str, nodes: object, relationships: object, given: Map
+    caller: Caller, name: str, nodes: object, relationships: object, config: Map
 ) -> Iterator[Map]:
-    """Copy the nodes with some labels, and the relationships of some types between them, into a projection."""
-    (job, keys), stopwatch = read_all(given, JobKeys, NativeKeys), Stopwatch()
+    """Project the given labels and relationship types into an in-memory graph."""
+    (job, keys), stopwatch = read_all(config, JobKeys, NativeKeys), Stopwatch()
     caller.check_new(name)
     with caller.job("Loading", job):
         projection = NativeProjection(caller.engine, nodes, relationships, keys).load()
-    yield {**projection.configuration, **_added(caller, name, projection, stopwatch)}
+    yield {**projection.configuration, **_register(caller, name, projection, stopwatch)}
 
 
 @gds(
@@ -66,15 +66,15 @@ def project(
     f" :: ({ESTIMATE})",
     projects_graph=True,
 )
-def estimate(caller: Caller, nodes: object, relationships: object, given: Map) -> Iterator[Map]:
+def estimate(caller: Caller, nodes: object, relationships: object, config: Map) -> Iterator[Map]:
     """The memory that gds.graph.project would reserve."""
-    _, keys, size = read_all(given, JobKeys, NativeKeys, SizeKeys)
+    _, keys, size = read_all(config, JobKeys, NativeKeys, SizeKeys)
     native = NativeProjection(caller.engine, nodes, relationships, keys)
-    native.assume(size)
+    native.override_counts(size)
     yield estimate_row(caller, native.memory_bytes, native.node_count, native.relationship_count)
 
 
-def _of_rows(
+def _from_rows(
     outputs: tuple[Any, ...], undirected: list[str], configuration: Map, *, are_stored: bool
 ) -> Projection:
     ids, labels, properties, types = outputs
@@ -108,20 +108,22 @@ class _RowKeys(Keys, kw_only=True):
     engine_arguments=("rows",),
     projects_graph=True,
 )
-def project_rows(caller: Caller, name: str, _: None, are_stored: bool, given: Map) -> Iterator[Map]:
+def project_rows(
+    caller: Caller, name: str, _: None, are_stored: bool, config: Map
+) -> Iterator[Map]:
     """Implements the aggregating function gds.graph.project. A row is a list of two ids and a `dataConfig`."""
-    (job, keys), stopwatch = read_all(given, JobKeys, _RowKeys), Stopwatch()
+    (job, keys), stopwatch = read_all(config, JobKeys, _RowKeys), Stopwatch()
     caller.check_new(name)
     undirected = keys.undirected_relationship_types
     with caller.job("Loading", job):
         outputs = caller.engine.compute(ops.ReadRows(rows=None, undirected=tuple(undirected)))
     shown = {"undirectedRelationshipTypes": sorted(set(undirected))}
-    projection = _of_rows(outputs, undirected, shown, are_stored=are_stored)
+    projection = _from_rows(outputs, undirected, shown, are_stored=are_stored)
     yield {
         "value": {
             "configuration": as_map(keys),
             "query": "",
-            **_added(caller, name, projection, stopwatch),
+            **_register(caller, name, projection, stopwatch),
         }
     }
 
@@ -133,16 +135,16 @@ class _QueryKeys(Keys, kw_only=True):
 
 @gds(
     "gds.graph.project.cypher(graphName :: STRING, nodeQuery :: STRING, relationshipQuery :: STRING,"
-    f" configuration = {{}} :: MAP) :: (nodeQuery :: STRING, relationshipQuery :: STRING, {_PROJECTED})",
+    f" configuration = {{}} :: MAP) :: (nodeQuery :: STRING, relationshipQuery :: STRING, {_PROJECT_COLUMNS})",
     projects_graph=True,
 )
 def project_cypher(
-    caller: Caller, name: str, nodes: str, relationships: str, given: Map
+    caller: Caller, name: str, nodes: str, relationships: str, config: Map
 ) -> Iterator[Map]:
-    """Make a projection of two queries. The first returns `id` and `labels`, and the second `source`, `target` and
-    `type`. Further columns are properties.
+    """Project a graph from two queries. The first returns `id` and `labels`, and the second `source`, `target` and
+    `type`. Other columns are properties.
     """
-    (job, keys), stopwatch = read_all(given, JobKeys, _QueryKeys), Stopwatch()
+    (job, keys), stopwatch = read_all(config, JobKeys, _QueryKeys), Stopwatch()
     caller.check_new(name)
     queries = {"nodeQuery": nodes, "relationshipQuery": relationships}
     with caller.job("Loading", job):
@@ -155,7 +157,9 @@ def project_cypher(
             )
         )
     shown = {key: text[:10_000] for key, text in queries.items()}
-    yield queries | _added(caller, name, _of_rows(outputs, [], shown, are_stored=True), stopwatch)
+    yield queries | _register(
+        caller, name, _from_rows(outputs, [], shown, are_stored=True), stopwatch
+    )
 
 
 def _type_text(type_name: str, default: object, *words: str, is_persistent: bool) -> str:
@@ -169,7 +173,7 @@ def _is_schema_yielded(caller: Caller) -> bool:
     return any(map(caller.engine.is_yielded, ("schema", "schemaWithOrientation")))
 
 
-def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, Any]:
+def _describe(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, Any]:
     """A user who may not read a projection sees only its name and memory usage."""
     projection, is_readable = entry.projection, caller.may_read(entry)
     count, relationship_count = projection.ids.count, projection.relationship_count
@@ -215,7 +219,7 @@ def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, A
         "graphName": entry.name,
         "database": caller.database,
         "databaseLocation": "local" if projection.are_stored else "none",
-        "memoryUsage": size_text(projection.memory_bytes),
+        "memoryUsage": format_size(projection.memory_bytes),
         "sizeInBytes": projection.memory_bytes,
         "configuration": {
             **(projection.configuration if is_readable else {}),
@@ -226,9 +230,9 @@ def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, A
     }
 
 
-@gds(f"gds.graph.list(graphName = '' :: STRING) :: (degreeDistribution :: MAP, {_DESCRIBED})")
+@gds(f"gds.graph.list(graphName = '' :: STRING) :: (degreeDistribution :: MAP, {_LIST_COLUMNS})")
 def list_graphs(caller: Caller, name: str | None) -> Iterator[Map]:
-    """Your projections of this database, and those of the users whose transactions you may terminate."""
+    """Projections of this database that belong to you, or to users whose transactions you may terminate."""
     owned, has_schema = caller.find(name or ""), _is_schema_yielded(caller)
     has_degrees = caller.engine.is_yielded("degreeDistribution")
     for entry in [owned] if owned else caller.entries():
@@ -242,7 +246,7 @@ def list_graphs(caller: Caller, name: str | None) -> Iterator[Map]:
                 degrees = distribution(caller.engine, scores, "degrees")
             yield {
                 "degreeDistribution": degrees,
-                **_described(caller, entry, has_schema=has_schema),
+                **_describe(caller, entry, has_schema=has_schema),
             }
 
 
@@ -254,12 +258,12 @@ def exists(caller: Caller, name: str) -> Iterator[Map]:
 
 @gds(
     "gds.graph.drop(graphName :: ANY, failIfMissing = true :: BOOLEAN, dbName = '' :: STRING,"
-    f" username = '' :: STRING) :: ({_DESCRIBED})"
+    f" username = '' :: STRING) :: ({_LIST_COLUMNS})"
 )
 def drop(
-    caller: Caller, given: object, must_exist: bool | None, database: str | None, user: str | None
+    caller: Caller, config: object, must_exist: bool | None, database: str | None, user: str | None
 ) -> list[Map]:
-    """Free a projection, or a list of them. With `username`, they are those of a user whose transactions you may
+    """Drop one or more projections. `username` selects another user, whose transactions you must be allowed to
     terminate.
     """
     if database and database.lower() != caller.database:
@@ -268,7 +272,7 @@ def drop(
         )
     others = [entry for entry in caller.entries() if entry.user == user] if user else []
     entries = []
-    for name in names_in(given, "`graphName`"):
+    for name in parse_names(config, "`graphName`"):
         owned = caller.find(name)
         found = (
             [entry for entry in others if entry.name == name] if user else [owned] if owned else []
@@ -277,7 +281,7 @@ def drop(
             raise caller.missing(name)
         entries += found
     has_schema = _is_schema_yielded(caller)
-    rows: list[Map] = [_described(caller, entry, has_schema=has_schema) for entry in entries]
+    rows: list[Map] = [_describe(caller, entry, has_schema=has_schema) for entry in entries]
     for entry in entries:
         caller.remove(entry)
     return rows

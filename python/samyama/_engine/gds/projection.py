@@ -18,7 +18,7 @@ __all__ = [
     "RelationshipProperty",
     "Relationships",
     "Subgraph",
-    "chosen",
+    "select_entries",
 ]
 
 #: The label or type that ``*`` has in a projection.
@@ -68,7 +68,7 @@ class Projection:
     node_properties: dict[str, NodeProperty]
     relationships: dict[str, Relationships]
     configuration: Mapping[str, Any]
-    #: Whether the ids are those of nodes in the database, rather than arbitrary integers.
+    #: Whether the ids identify nodes in the database, rather than arbitrary integers.
     are_stored: bool = True
     created_at: datetime = field(default_factory=lambda: datetime.now(UTC))
     modified_at: datetime = field(default_factory=lambda: datetime.now(UTC))
@@ -106,7 +106,7 @@ class Projection:
             raise ProcedureError(f"a projection can have at most {NAMES_MAX} types and properties")
 
     def positions_of(self, engine: Engine, labels: Collection[str]) -> Array | None:
-        """Returns the positions of the nodes that have one of the labels, or None if these are all."""
+        """Returns the positions of the nodes that have one of the labels, or None if that covers all nodes."""
         arrays = tuple(self.labels[label] for label in labels)
         if len(arrays) == len(self.labels):
             return None
@@ -116,7 +116,7 @@ class Projection:
         return None if positions.count == self.ids.count else positions
 
 
-def chosen(names: Iterable[str], table: Mapping[str, T], what: str) -> dict[str, T]:
+def select_entries(names: Iterable[str], table: Mapping[str, T], what: str) -> dict[str, T]:
     """Returns the entries with these names. ``*`` stands for all."""
     table, names = dict(table), list(names)
     if missing := [name for name in names if name not in table and name != "*"]:
@@ -127,7 +127,7 @@ def chosen(names: Iterable[str], table: Mapping[str, T], what: str) -> dict[str,
 
 
 class Subgraph:
-    """The nodes with some labels of a projection, and the relationships of some types between them.
+    """A projection filtered by labels and relationship types.
 
     Its nodes are renumbered from 0.
     """
@@ -136,8 +136,8 @@ class Subgraph:
         self, engine: Engine, projection: Projection, labels: Iterable[str], types: Iterable[str]
     ) -> None:
         self.engine, self.projection = engine, projection
-        self.labels = frozenset(chosen(labels, projection.labels, "`nodeLabels`"))
-        self.types = chosen(types, projection.relationships, "`relationshipTypes`")
+        self.labels = frozenset(select_entries(labels, projection.labels, "`nodeLabels`"))
+        self.types = select_entries(types, projection.relationships, "`relationshipTypes`")
         #: The positions of its nodes in the projection. None if it has all.
         self.positions = projection.positions_of(engine, self.labels)
         self.ids = engine.gather(projection.ids, self.positions)

@@ -14,7 +14,7 @@ from samyama._engine.procedures.defined import constant
 
 __all__ = ["render"]
 
-_HEAD = """# Graph algorithms
+_INTRODUCTION = """# Graph algorithms
 
 [Running graph algorithms](../howto/graph_algorithms.md) explains projections and modes, and
 [Procedures](procedures.md#gds) has the other procedures `gds.*`. This page is generated from the declarations.
@@ -23,7 +23,7 @@ Each algorithm is called as `gds.NAME.MODE(graphName, configuration)`, and has `
 a default must be given. All algorithms have these keys: {common}.
 The modes other than `stream` also return their times and the `configuration`.
 
-Two limits hold for all of them:
+Two limitations apply to all of them:
 
 - **A statement that writes and also projects or mutates can fail under contention**, because it is
   [retried after a conflict](../concepts/transactions.md).
@@ -45,7 +45,7 @@ def _keys(*kinds: type[Keys]) -> str:
 
 def render() -> str:
     """Returns the whole page as Markdown."""
-    parts = [_HEAD.format(common=_keys(SubgraphKeys, JobKeys))]
+    parts = [_INTRODUCTION.format(common=_keys(SubgraphKeys, JobKeys))]
     for kind in ALGORITHMS:
         parts += [
             f"\n## gds.{kind.NAME}\n\n{' '.join(inspect.cleandoc(kind.__doc__ or '').split())}\n\n"

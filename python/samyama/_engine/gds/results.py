@@ -102,22 +102,22 @@ class NodeResult:
     #: The values that are stored, by the prefix of their property. Most algorithms have only the empty one.
     properties: Mapping[str, Array]
     #: Returns the ``stream`` columns that follow the id.
-    streamed: Callable[[], Sequence[Array | None]] | None = None
+    stream_columns: Callable[[], Sequence[Array | None]] | None = None
     #: The positions of the nodes that are streamed and written. None means all.
-    kept: Array | None = None
+    selected: Array | None = None
 
     def stream(self) -> None:
         columns = (
             self.graph.ids,
-            *(self.streamed() if self.streamed else self.properties.values()),
+            *(self.stream_columns() if self.stream_columns else self.properties.values()),
         )
         self.graph.engine.emit(
-            *(column and self.graph.engine.gather(column, self.kept) for column in columns)
+            *(column and self.graph.engine.gather(column, self.selected) for column in columns)
         )
 
     def mutate(self, keys: Any) -> int:
         graph, projection = self.graph, self.graph.projection
-        if self.kept is not None:
+        if self.selected is not None:
             raise ProcedureError(
                 "a minimum community size applies only to the stream and write modes"
             )
@@ -139,10 +139,10 @@ class NodeResult:
 
     def write(self, keys: Any) -> int:
         engine = self.graph.engine
-        ids = engine.gather(self.graph.ids, self.kept)
+        ids = engine.gather(self.graph.ids, self.selected)
         return sum(
             write_node_property(
-                engine, ids, prefix + keys.write_property, engine.gather(values, self.kept)
+                engine, ids, prefix + keys.write_property, engine.gather(values, self.selected)
             )
             for prefix, values in self.properties.items()
         )

@@ -20,7 +20,7 @@ __all__ = ["ALGORITHMS"]
 
 _PAIR = "node1 :: INTEGER, node2 :: INTEGER, similarity :: FLOAT"
 _PAIRS = "nodesCompared :: INTEGER, similarityPairs :: INTEGER, similarityDistribution :: MAP"
-#: A pair in the lists of the search, in the growing array that is made of them, and in the result.
+#: The memory per pair, counting the search lists, the array built from them, and the result.
 _PAIR_BYTES = 96
 #: For each type of property, its metrics. The first is the default.
 _METRICS = {
@@ -31,7 +31,9 @@ _METRICS = {
 }
 
 
-def _paired(graph: Subgraph, arrays: tuple[Array, Array, Array], **statistics: object) -> Outcome:
+def _pair_outcome(
+    graph: Subgraph, arrays: tuple[Array, Array, Array], **statistics: object
+) -> Outcome:
     *ends, similarities = arrays
     return Outcome(
         PairResult(graph, ends, similarities),
@@ -86,7 +88,7 @@ class NodeSimilarity(Weighted, kw_only=True):
             degree_max=self.upper_degree_cutoff,
         )
         arrays, compared = self.compute(graph, operation)
-        return _paired(graph, arrays, nodesCompared=compared)
+        return _pair_outcome(graph, arrays, nodesCompared=compared)
 
 
 class Knn(Algorithm, kw_only=True):
@@ -153,7 +155,7 @@ class Knn(Algorithm, kw_only=True):
             "didConverge": has_converged,
             "nodePairsConsidered": comparisons,
         }
-        return _paired(graph, arrays, nodesCompared=graph.node_count, **statistics)
+        return _pair_outcome(graph, arrays, nodesCompared=graph.node_count, **statistics)
 
 
 ALGORITHMS = (NodeSimilarity, Knn)

@@ -1,4 +1,4 @@
-"""Describes the metrics of a node, and generates from them the reference page, alert rules and a dashboard.
+"""Defines a node's metrics, and generates the reference page, alert rules and dashboard from them.
 
 The engine counts and exposes the metrics itself. ``tests/cluster/observability/test_metrics_reference.py`` checks
 that this table agrees with a running node.

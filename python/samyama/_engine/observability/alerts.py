@@ -1,4 +1,4 @@
-"""The alert rules for Prometheus, each with its meaning, what to look at, and what to do.
+"""The alert rules for Prometheus, each with its meaning, diagnostic steps and remedies.
 
 The rules assume that the nodes of one cluster form one Prometheus job, whose name begins with
 ``samyama``. ``tests/cluster/observability`` tests the expressions on sample series.
@@ -28,8 +28,8 @@ class Alert(NamedTuple):
     expression: str
     summary: str
     meaning: str
-    look: tuple[str, ...]
-    do: tuple[str, ...]
+    checks: tuple[str, ...]
+    actions: tuple[str, ...]
 
     @property
     def page(self) -> str:
@@ -116,10 +116,10 @@ ALERTS = (
         10,
         "samyama_raft_leader_known == 0",
         "Node {{ $labels.instance }} sees no leader for {{ $labels.database }}.",
-        "The node is cut off from the leader: it acknowledges no writes and serves no linearizable reads. Its stale reads"
+        "The node is partitioned from the leader: it acknowledges no writes and serves no linearizable reads. Its stale reads"
         " work.",
         (_STATUS, "The network between this node and the others, peer port (7688 by default)."),
-        ("Restore the network; the node catches up by itself.",),
+        ("Restore the network; the node catches up automatically.",),
     ),
     Alert(
         "SamyamaTwoLeaders",
@@ -131,9 +131,9 @@ ALERTS = (
         "consistency is not at risk.",
         (
             "`samyama_raft_term`: the true leader's is the highest.",
-            "`samyama_raft_quorum_acked_ms` of the other grows.",
+            "`samyama_raft_quorum_acked_ms` keeps growing on the stale leader.",
         ),
-        ("Restore the network of the one with the lower term.",),
+        ("Restore connectivity to the node with the lower term.",),
     ),
     Alert(
         "SamyamaElectionsUnstable",
@@ -149,7 +149,7 @@ ALERTS = (
             "Packet loss and latency between the nodes.",
         ),
         (
-            "Remove the cause: a faster or less shared disk, CPU for the node, a better network.",
+            "Fix the cause: a faster or less shared disk, CPU for the node, a better network.",
             "If the network has high latency, raise `raft.election_timeout_ms_min` and `_max` on all nodes.",
         ),
     ),
@@ -166,7 +166,7 @@ ALERTS = (
             "The same metric of the other nodes.",
             "CPU and disk of this machine; loss on its network.",
         ),
-        ("Remove the cause on this machine. Stopping the node relieves the cluster meanwhile.",),
+        ("Fix the cause on this machine. Stopping the node relieves the cluster meanwhile.",),
     ),
     Alert(
         "SamyamaFollowerLagging",
@@ -335,14 +335,14 @@ ALERTS = (
         "sum by (job, instance) (samyama_log_disk_bytes)"
         " > 4294967296 + 2 * sum by (job, instance) (samyama_log_bytes)",
         "The log files of {{ $labels.instance }} take {{ $value }} bytes, far more than its open databases need.",
-        "All databases of a node share the files of the log. A database that is stopped or quarantined makes no snapshot,"
+        "All databases of a node share the files of the log. A database that is stopped or quarantined takes no snapshot,"
         " so the files with its last entries stay. They do not grow, but many such databases add up.",
         (
             "`SHOW DATABASES`: which ones are not online?",
             "`samyama log verify DIRECTORY` lists the entries of each.",
         ),
         (
-            "Start such a database for a while: it makes a snapshot once the others have filled a few more files. Or drop it.",
+            "Start such a database for a while: it takes a snapshot once the others have filled a few more files. Or drop it.",
         ),
     ),
     Alert(
@@ -369,7 +369,7 @@ ALERTS = (
         5,
         "samyama_database_is_quarantined == 1",
         "The replica of {{ $labels.database }} on {{ $labels.instance }} is quarantined.",
-        "Its graph differs from that of a majority, or its files cannot be read. The node does not serve "
+        "Its graph differs from the majority's, or its files cannot be read. The node does not serve "
         "this database and keeps its files. Its other databases are unaffected.",
         ("`samyama cluster status` names the database and the reason.", _LOG),
         (
@@ -392,7 +392,7 @@ ALERTS = (
             "The node's log, if the certificate was renewed: a line says why the new one cannot be used.",
         ),
         (
-            "Put a new certificate and its key in place of `tls.certificate_file` and `tls.key_file`. The node uses them"
+            "Install a new certificate and key at `tls.certificate_file` and `tls.key_file`. The node uses them"
             " within seconds; no restart is needed.",
             "Use `samyama cluster renew DIRECTORY` for certificates from `samyama cluster create`.",
         ),
@@ -422,10 +422,10 @@ ALERTS = (
         300,
         "samyama_memory_used_bytes > 0.8 * samyama_memory_limit_bytes",
         "{{ $labels.instance }} uses {{ $value }} bytes of memory, more than 80 % of its limit.",
-        "The graph keeps growing, or many large queries run at the same time. From 90 % on, writes that make the graph grow"
+        "The graph keeps growing, or many large queries run at the same time. Above 90 %, writes that make the graph grow"
         " are rejected.",
         (
-            "`samyama_memory_reserved_bytes`: the part of running queries. The rest is the graph, the log and caches.",
+            "`samyama_memory_reserved_bytes`: memory held by running queries. The rest is the graph, the log and caches.",
             "`samyama_graph_nodes` and `samyama_graph_relationships`: how fast do they grow?",
         ),
         (
@@ -447,7 +447,7 @@ ALERTS = (
             "`samyama_memory_limit_bytes` of all nodes: it should be the same everywhere.",
         ),
         (
-            "Delete what is not needed.",
+            "Delete unneeded data.",
             "Give the machine or container more memory, and restart the nodes one after the other:"
             " [memory](../memory.md).",
         ),
@@ -574,7 +574,7 @@ def _rule(alert: Alert) -> dict[str, Any]:
 
 def render_page(alert: Alert) -> str:
     """Return the page that explains an alert, as Markdown."""
-    lists = {"Diagnosis": alert.look, "Resolution": alert.do}
+    lists = {"Diagnosis": alert.checks, "Resolution": alert.actions}
     return (
         f"# {alert.name}\n\n"
         f"Severity: {alert.severity}. Fires when this holds for {alert.for_s} s:\n\n"

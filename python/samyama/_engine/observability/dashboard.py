@@ -27,15 +27,15 @@ class Panel(NamedTuple):
     queries: tuple[Query, ...]
 
 
-_OF = '{job="$job"}'
-#: The second label is empty for what belongs to the whole node.
+_JOB_FILTER = '{job="$job"}'
+#: The second label is empty for node-wide metrics.
 _NODE = "{{instance}} {{database}}"
 
 
 def _quantiles(metric: str) -> tuple[Query, ...]:
     return tuple(
         Query(
-            f"histogram_quantile({quantile}, sum by (instance, database, le) (rate({metric}_bucket{_OF}[$__rate_interval])))",
+            f"histogram_quantile({quantile}, sum by (instance, database, le) (rate({metric}_bucket{_JOB_FILTER}[$__rate_interval])))",
             f"{_NODE} p{round(quantile * 100)}",
         )
         for quantile in (0.5, 0.99)
@@ -43,30 +43,31 @@ def _quantiles(metric: str) -> tuple[Query, ...]:
 
 
 def _rate(metric: str, legend: str = _NODE, by: str = "instance, database") -> Query:
-    return Query(f"sum by ({by}) (rate({metric}{_OF}[$__rate_interval]))", legend)
+    return Query(f"sum by ({by}) (rate({metric}{_JOB_FILTER}[$__rate_interval]))", legend)
 
 
-def _now(metric: str, legend: str = _NODE) -> Query:
-    return Query(f"{metric}{_OF}", legend)
+def _gauge(metric: str, legend: str = _NODE) -> Query:
+    return Query(f"{metric}{_JOB_FILTER}", legend)
 
 
 PANELS = (
-    Panel("Consensus", "Leader", "none", (_now("samyama_raft_is_leader"),)),
-    Panel("Consensus", "Term", "none", (_now("samyama_raft_term"),)),
+    Panel("Consensus", "Leader", "none", (_gauge("samyama_raft_is_leader"),)),
+    Panel("Consensus", "Term", "none", (_gauge("samyama_raft_term"),)),
     Panel(
         "Consensus",
         "Elections and heartbeat timeouts",
         "none",
         (
             Query(
-                f"increase(samyama_raft_elections_started_total{_OF}[$__rate_interval])",
+                f"increase(samyama_raft_elections_started_total{_JOB_FILTER}[$__rate_interval])",
                 f"{_NODE} started",
             ),
             Query(
-                f"increase(samyama_raft_elections_won_total{_OF}[$__rate_interval])", f"{_NODE} won"
+                f"increase(samyama_raft_elections_won_total{_JOB_FILTER}[$__rate_interval])",
+                f"{_NODE} won",
             ),
             Query(
-                f"increase(samyama_raft_heartbeat_timeouts_total{_OF}[$__rate_interval])",
+                f"increase(samyama_raft_heartbeat_timeouts_total{_JOB_FILTER}[$__rate_interval])",
                 f"{_NODE} heartbeat timeouts",
             ),
         ),
@@ -75,29 +76,29 @@ PANELS = (
         "Consensus",
         "Replication lag, entries",
         "none",
-        (_now("samyama_raft_replication_lag_entries", "node {{follower}} {{database}}"),),
+        (_gauge("samyama_raft_replication_lag_entries", "node {{follower}} {{database}}"),),
     ),
     Panel(
         "Consensus",
         "Replication lag, time",
         "ms",
-        (_now("samyama_raft_replication_lag_ms", "node {{follower}} {{database}}"),),
+        (_gauge("samyama_raft_replication_lag_ms", "node {{follower}} {{database}}"),),
     ),
     Panel(
         "Consensus",
         "Indexes",
         "none",
         (
-            _now("samyama_raft_committed_index", f"{_NODE} committed"),
-            _now("samyama_raft_applied_index", f"{_NODE} applied"),
-            _now("samyama_raft_snapshot_index", f"{_NODE} snapshot"),
+            _gauge("samyama_raft_committed_index", f"{_NODE} committed"),
+            _gauge("samyama_raft_applied_index", f"{_NODE} applied"),
+            _gauge("samyama_raft_snapshot_index", f"{_NODE} snapshot"),
         ),
     ),
     Panel(
         "Consensus",
         "Time since quorum acknowledgement",
         "ms",
-        (_now("samyama_raft_quorum_acked_ms"),),
+        (_gauge("samyama_raft_quorum_acked_ms"),),
     ),
     Panel("Writes", "Transactions committed", "ops", (_rate("samyama_graph_transactions_total"),)),
     Panel("Writes", "Commit latency", "s", _quantiles("samyama_commit_seconds")),
@@ -107,17 +108,17 @@ PANELS = (
         "Writes",
         "Entries in flight",
         "none",
-        (_now("samyama_writer_entries_in_flight", f"{_NODE} entries"),),
+        (_gauge("samyama_writer_entries_in_flight", f"{_NODE} entries"),),
     ),
-    Panel("Writes", "Bytes in flight", "bytes", (_now("samyama_writer_bytes_in_flight"),)),
+    Panel("Writes", "Bytes in flight", "bytes", (_gauge("samyama_writer_bytes_in_flight"),)),
     Panel(
         "Writes",
         "Transactions per entry",
         "none",
         (
             Query(
-                f"sum by (instance, database) (rate(samyama_writer_transactions_total{_OF}[$__rate_interval]))"
-                f" / sum by (instance, database) (rate(samyama_writer_entries_total{_OF}[$__rate_interval]))",
+                f"sum by (instance, database) (rate(samyama_writer_transactions_total{_JOB_FILTER}[$__rate_interval]))"
+                f" / sum by (instance, database) (rate(samyama_writer_entries_total{_JOB_FILTER}[$__rate_interval]))",
                 _NODE,
             ),
         ),
@@ -128,17 +129,17 @@ PANELS = (
         "none",
         (
             Query(
-                f"increase(samyama_writer_rejected_entries_total{_OF}[$__rate_interval])",
+                f"increase(samyama_writer_rejected_entries_total{_JOB_FILTER}[$__rate_interval])",
                 f"{_NODE} rejected",
             ),
             Query(
-                f"increase(samyama_writer_unknown_outcomes_total{_OF}[$__rate_interval])",
+                f"increase(samyama_writer_unknown_outcomes_total{_JOB_FILTER}[$__rate_interval])",
                 f"{_NODE} unknown",
             ),
         ),
     ),
-    Panel("Writes", "Log size", "bytes", (_now("samyama_log_bytes"),)),
-    Panel("Writes", "Log size on disk", "bytes", (_now("samyama_log_disk_bytes"),)),
+    Panel("Writes", "Log size", "bytes", (_gauge("samyama_log_bytes"),)),
+    Panel("Writes", "Log size on disk", "bytes", (_gauge("samyama_log_disk_bytes"),)),
     Panel(
         "Queries",
         "Statements",
@@ -152,7 +153,7 @@ PANELS = (
         "ops",
         (_rate("samyama_statement_failures_total", "{{instance}} {{class}}", "instance, class"),),
     ),
-    Panel("Queries", "Running statements", "none", (_now("samyama_statements_running"),)),
+    Panel("Queries", "Running statements", "none", (_gauge("samyama_statements_running"),)),
     Panel("Queries", "Slow statements", "ops", (_rate("samyama_slow_statements_total"),)),
     Panel(
         "Queries",
@@ -164,34 +165,34 @@ PANELS = (
             ),
         ),
     ),
-    Panel("Queries", "Size of the plan cache", "bytes", (_now("samyama_plan_cache_bytes"),)),
+    Panel("Queries", "Size of the plan cache", "bytes", (_gauge("samyama_plan_cache_bytes"),)),
     Panel(
         "Queries",
         "Queues",
         "none",
         (
-            _now("samyama_planner_queue_length", f"{_NODE} waiting for the planner"),
-            _now("samyama_pool_threads_busy", f"{_NODE} long statements"),
+            _gauge("samyama_planner_queue_length", f"{_NODE} waiting for the planner"),
+            _gauge("samyama_pool_threads_busy", f"{_NODE} long statements"),
         ),
     ),
-    Panel("Clients", "Connections", "none", (_now("samyama_bolt_connections_open"),)),
-    Panel("Clients", "Open transactions", "none", (_now("samyama_transactions_open"),)),
+    Panel("Clients", "Connections", "none", (_gauge("samyama_bolt_connections_open"),)),
+    Panel("Clients", "Open transactions", "none", (_gauge("samyama_transactions_open"),)),
     Panel(
         "Clients",
         "Transactions ended",
         "ops",
         (_rate("samyama_transactions_total", "{{instance}} {{outcome}}", "instance, outcome"),),
     ),
-    Panel("Node", "Memory", "bytes", (_now("samyama_process_resident_memory_bytes"),)),
-    Panel("Node", "Free space on the disk", "bytes", (_now("samyama_disk_free_bytes"),)),
+    Panel("Node", "Memory", "bytes", (_gauge("samyama_process_resident_memory_bytes"),)),
+    Panel("Node", "Free space on the disk", "bytes", (_gauge("samyama_disk_free_bytes"),)),
     Panel("Node", "CPU", "none", (_rate("samyama_process_cpu_seconds_total"),)),
     Panel(
         "Node",
         "Nodes and relationships",
         "none",
         (
-            _now("samyama_graph_nodes", f"{_NODE} nodes"),
-            _now("samyama_graph_relationships", f"{_NODE} relationships"),
+            _gauge("samyama_graph_nodes", f"{_NODE} nodes"),
+            _gauge("samyama_graph_relationships", f"{_NODE} relationships"),
         ),
     ),
 )
@@ -227,7 +228,7 @@ def render_dashboard() -> str:
 
 
 def _panels(source: dict[str, str]) -> list[dict[str, Any]]:
-    """Place the rows below each other, and the panels of a row from left to right."""
+    """Lay out rows from top to bottom, and panels from left to right."""
     rendered: list[dict[str, Any]] = []
     row, x, y = "", 0, 0
     for panel in PANELS:

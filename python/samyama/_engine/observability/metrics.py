@@ -32,7 +32,7 @@ class Metric(NamedTuple):
 
     @property
     def all_labels(self) -> tuple[tuple[str, str], ...]:
-        """``labels``, and ``database`` if each database has a series of its own."""
+        """``labels``, and ``database`` if each database has its own series."""
         is_per_database = self.name.startswith(_PER_DATABASE)
         return (*self.labels, ("database", "its name")) if is_per_database else self.labels
 
@@ -101,7 +101,7 @@ METRICS = (
         "Consensus",
         "raft_replication_lag_entries",
         "entries",
-        "Entries a follower is behind; on the leader.",
+        "Follower lag in entries, reported by the leader.",
         _LEADER,
         follower="the follower's id",
     ),
@@ -109,7 +109,7 @@ METRICS = (
         "Consensus",
         "raft_replication_lag_ms",
         "milliseconds",
-        "How long a follower has been behind, in ms; on the leader.",
+        "Follower lag in ms, reported by the leader.",
         _LEADER,
         follower="the follower's id",
     ),
@@ -189,7 +189,7 @@ METRICS = (
     _histogram(
         "Writes",
         "commit_seconds",
-        "From an entry's proposal until a quorum has it and it is applied; on the leader.",
+        "Time from proposing an entry to applying it, reported by the leader.",
     ),
     _gauge(
         "Writes",
@@ -244,8 +244,8 @@ METRICS = (
         "microseconds",
         "Microseconds spent waiting for compilations.",
     ),
-    _gauge("Queries", "plan_cache_bytes", "bytes", "Bytes of the plan cache."),
-    _gauge("Queries", "plan_cache_entries", "plans", "Entries of the plan cache."),
+    _gauge("Queries", "plan_cache_bytes", "bytes", "Plan cache size in bytes."),
+    _gauge("Queries", "plan_cache_entries", "plans", "Plan cache entries."),
     _counter(
         "Queries",
         "plan_cache_evictions_total",
@@ -256,13 +256,13 @@ METRICS = (
         "Queries",
         "planner_queue_length",
         "compilations",
-        "Compilations that wait for the planner's thread.",
+        "Compilations queued for the planner.",
     ),
     _gauge(
         "Queries",
         "pool_threads_busy",
         "threads",
-        "Threads of the pool that run a long statement.",
+        "Pool threads running long statements.",
     ),
     _gauge("Clients", "transactions_open", "transactions", "Explicit transactions open."),
     _gauge(

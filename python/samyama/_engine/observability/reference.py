@@ -9,7 +9,7 @@ from samyama._engine.observability.metrics import METRICS, PREFIX, Metric
 
 __all__ = ["render"]
 
-HEAD = """# Metrics and alerts
+INTRODUCTION = """# Metrics and alerts
 
 Each node exposes Prometheus metrics at `http://NODE:7474/metrics`. All counters start at 0. This page
 is generated from `python/samyama/_engine/observability/`; a test checks it against a live node.
@@ -42,7 +42,7 @@ Import the dashboard into Grafana. Both are also in [`deploy/`](../../deploy).
 
 def render() -> str:
     """Return the whole page as Markdown."""
-    parts = [HEAD]
+    parts = [INTRODUCTION]
     parts += [
         f"| [{alert.name}](alerts/{alert.page}) | {alert.severity} | {_readable(alert.summary)} |\n"
         for alert in ALERTS
@@ -64,8 +64,8 @@ def _row(metric: Metric) -> str:
 def _readable(summary: str) -> str:
     """Replace Prometheus templates with plain text.
 
-    >>> _readable("Node {{ $labels.instance }} does not answer.")
-    'Node *instance* does not answer.'
+    >>> _readable("Node {{ $labels.instance }} is down.")
+    'Node *instance* is down.'
     """
     text = summary
     for name in ("instance", "job", "follower", "database"):

@@ -5,8 +5,8 @@ loaded when a node starts, so a new procedure is one file there. ``host`` runs t
 procedures that users define by a query. Procedures that work on each row or entity are written in Rust, in
 ``crates/procedures``.
 
-User procedures use the same decorator. ``own`` collects them for a node, ``user_code`` calls them, and ``workers``
-manages the processes in which a server runs them.
+User procedures use the same decorator. ``user_procedures`` collects them for a node, ``user_code`` calls them, and
+``workers`` manages the processes in which a server runs them.
 """
 
 from samyama._engine.procedures.context import Context, ProcedureError

@@ -21,10 +21,10 @@ from samyama._engine.procedures.requests import (
 
 __all__ = ["Context", "Outcome", "ProcedureContext", "ProcedureError", "StatusError"]
 
-#: Replaces the id of each node that the calling statement does not see by -1. If such a node was never committed, a
+#: Replaces the id of each node that the calling statement does not see with -1. If such a node was never committed, a
 #: later leader gives its id to another node, which the batches of a running procedure must not change.
 _SEEN_IDS = """
-    UNWIND $ids AS one OPTIONAL MATCH (n) WHERE id(n) = one RETURN collect(coalesce(id(n), -1)) AS ids"""
+    UNWIND $ids AS item OPTIONAL MATCH (n) WHERE id(n) = item RETURN collect(coalesce(id(n), -1)) AS ids"""
 
 
 class ProcedureError(Exception):
@@ -154,7 +154,7 @@ class ProcedureContext:
 
         def write(query: str, **parameters: object) -> int:
             if not are_stored:
-                raise ProcedureError(f"the ids in `{name}` are not those of nodes in the database")
+                raise ProcedureError(f"the ids in `{name}` do not identify nodes in the database")
             if not self._commits:
                 return int(self.run(query, **parameters)[0]["written"])
             parameters |= self.run(_SEEN_IDS, ids=parameters["ids"])[0]

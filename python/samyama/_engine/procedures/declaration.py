@@ -67,7 +67,7 @@ class PythonProcedure:
     function: Function
     row_type: type[Row]
     #: The substitute for null, by argument. Non-nullable arguments are absent.
-    for_null: Map
+    null_defaults: Map
     #: ``samyama._engine.procedures.host.Hosted`` explains these.
     is_on_leader: bool = False
     engine_arguments: tuple[str, ...] = ()
@@ -82,9 +82,9 @@ class PythonProcedure:
         """Calls the function, and yields the values of its rows."""
         arguments = []
         for argument, value in zip(self.declaration.arguments, values, strict=True):
-            if value is None and argument.name not in self.for_null:
+            if value is None and argument.name not in self.null_defaults:
                 raise ProcedureError(f"`{argument.name}` must not be null")
-            arguments.append(self.for_null[argument.name] if value is None else value)
+            arguments.append(self.null_defaults[argument.name] if value is None else value)
         for row in self.function(context, *arguments) or ():
             if type(row) is not self.row_type:
                 raise TypeError(
@@ -139,7 +139,7 @@ def procedure(
 
     def declare(function: Function) -> PythonProcedure:
         hints = get_type_hints(function)
-        arguments, for_null = arguments_of(function, hints, skipped=1)
+        arguments, null_defaults = arguments_of(function, hints, skipped=1)
         first = next(iter(inspect.signature(function).parameters))
         if hints.get(first, Any) not in (Any, ProcedureContext, Context):
             raise TypeError(f"{name} must take a samyama.ProcedureContext first, before `{first}`")
@@ -164,7 +164,7 @@ def procedure(
             commits,
             is_internal,
         )
-        return PythonProcedure(declaration, function, row_type, for_null)
+        return PythonProcedure(declaration, function, row_type, null_defaults)
 
     return declare
 
@@ -181,7 +181,7 @@ def arguments_of(
         )
     if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
         raise TypeError(f"{function.__name__} must not be async")
-    arguments, for_null = [], dict[str, Any]()
+    arguments, null_defaults = [], dict[str, Any]()
     for parameter in parameters[skipped:]:
         hint, has_default = hints.get(parameter.name), parameter.default is not parameter.empty
         argument = field_of(
@@ -189,10 +189,10 @@ def arguments_of(
         )
         arguments.append(argument)
         if hint is Any or (_is_union(hint) and NoneType in get_args(hint)):
-            for_null[argument.name] = None
+            null_defaults[argument.name] = None
         elif has_default:
-            for_null[argument.name] = parameter.default
-    return tuple(arguments), for_null
+            null_defaults[argument.name] = parameter.default
+    return tuple(arguments), null_defaults
 
 
 def description_of(function: object) -> str:

@@ -76,7 +76,7 @@ def procedure_of(definition: Definition) -> Procedure:
 
 
 def table(signature: str, rows: Sequence[Sequence[Any]], description: str = "") -> Definition:
-    """Makes a procedure that returns constant rows.
+    """Creates a procedure that returns constant rows.
 
     Each row holds values for the arguments and then for the columns. A call returns the rows whose
     first values are equal to its arguments.

@@ -21,7 +21,7 @@ class PythonFunction:
     declaration: Procedure
     function: Callable[..., Any]
     #: The substitute for null, by argument. For any other argument, null makes the result null.
-    for_null: Map
+    null_defaults: Map
     is_vectorized: bool
 
     def __call__(self, *arguments: Any, **named: Any) -> Any:
@@ -50,9 +50,9 @@ class PythonFunction:
     def _without_nulls(self, call: list[object]) -> list[object] | None:
         for position, argument in enumerate(self.declaration.arguments):
             if call[position] is None:
-                if argument.name not in self.for_null:
+                if argument.name not in self.null_defaults:
                     return None
-                call[position] = self.for_null[argument.name]
+                call[position] = self.null_defaults[argument.name]
         return call
 
 
@@ -94,11 +94,11 @@ def function(
             ):
                 raise TypeError(f"{name} is vectorized, so it must take lists and return a list")
             hints = {key: get_args(hint)[0] for key, hint in hints.items()}
-        arguments, for_null = arguments_of(body, hints, skipped=0)
+        arguments, null_defaults = arguments_of(body, hints, skipped=0)
         if vectorized and any(argument.default is not None for argument in arguments):
             raise TypeError(f"{name} is vectorized, so its arguments cannot have defaults")
         result = field_of("return", hints.get("return"))
         declaration = Procedure(name, arguments, (result,), description_of(body), is_function=True)
-        return PythonFunction(declaration, body, for_null, vectorized)
+        return PythonFunction(declaration, body, null_defaults, vectorized)
 
     return declare

@@ -12,7 +12,7 @@ __all__ = ["Buffer", "GraphArrays", "ProjectionBuffers"]
 
 #: The NumPy dtype name, the shape, and the bytes.
 Buffer = tuple[str, tuple[int, ...], Any]
-#: The arrays of the graph, those of node properties, and whether the ids are those of stored nodes.
+#: The graph arrays, the node property arrays, and whether the ids identify stored nodes.
 ProjectionBuffers = tuple[dict[str, Buffer], dict[str, Buffer], bool]
 
 #: The approximate number of values per :meth:`GraphArrays.write` transaction.

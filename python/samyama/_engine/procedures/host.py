@@ -21,7 +21,7 @@ import msgspec
 
 from samyama._base.shutdown import RUNNING_CALLS
 from samyama._cypher.compile import do_nothing
-from samyama._cypher.definitions import definitions_in
+from samyama._cypher.definitions import read_definitions
 from samyama._cypher.procedures.signature import Mode, Procedure, parse_signature
 from samyama._engine.procedures.context import Context, ProcedureError, StatusError
 from samyama._engine.procedures.declaration import PythonProcedure
@@ -32,7 +32,7 @@ __all__ = [
     "Entry",
     "Hosted",
     "Rows",
-    "described",
+    "describe_error",
     "entry_of",
     "library",
     "queries",
@@ -104,7 +104,7 @@ def queries() -> bytes:
     They need no thread and no interpreter, so they suit per-row calls.
     """
     found = []
-    for description, signature, mode, body in definitions_in(Path(__file__).parent / "library"):
+    for description, signature, mode, body in read_definitions(Path(__file__).parent / "library"):
         declaration = Procedure(
             *parse_signature(signature),
             description,
@@ -127,7 +127,7 @@ def send_rows(rows: Rows, send: Send) -> Yield:
     return Yield(batch, is_last=True)
 
 
-def described(error: BaseException) -> str:
+def describe_error(error: BaseException) -> str:
     """Returns the message for a client. For an unexpected error, it names the line that raised it."""
     if isinstance(error, ProcedureError):
         return _printable(str(error))
@@ -230,7 +230,7 @@ class Call:
         except StatusError as error:
             self._requests.put(Fail(str(error), error.status))
         except BaseException as error:
-            self._requests.put(Fail(described(error)))
+            self._requests.put(Fail(describe_error(error)))
         finally:
             try:
                 with self._lock:

@@ -10,13 +10,13 @@ from samyama._engine.procedures.defined import built_in
 
 __all__ = ["render"]
 
-HEAD = """# Built-in procedures
+INTRODUCTION = """# Built-in procedures
 
 These are the signatures that `SHOW PROCEDURES` reports. APOC procedures match APOC 5.26 unless noted, and reject
 unsupported options. See also [custom procedures](custom_procedures.md) and [graph algorithms](algorithms.md).
 This page is generated from the procedure declarations.
 """
-_OF_ALGORITHM = re.compile(
+_ALGORITHM_PATTERN = re.compile(
     r"gds\.(?!graph\.|allShortestPaths\.stream).*\.(stream|stats|mutate|write|estimate)"
 )
 
@@ -27,9 +27,11 @@ def render() -> str:
     def family(procedure: Procedure) -> str:
         return procedure.name.split(".")[0]
 
-    parts = [HEAD]
+    parts = [INTRODUCTION]
     listed = (
-        procedure for procedure in built_in().all() if not _OF_ALGORITHM.fullmatch(procedure.name)
+        procedure
+        for procedure in built_in().all()
+        if not _ALGORITHM_PATTERN.fullmatch(procedure.name)
     )
     for name, procedures in groupby(sorted(listed, key=family), family):
         parts.append(

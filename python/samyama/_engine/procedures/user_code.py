@@ -54,23 +54,23 @@ def checked_rows(
     """Calls the code. Its rows and the parameters of its queries are checked."""
     thread: int | None = threading.get_ident()
 
-    def checking(request: Request[Any]) -> Any:
-        # Replies come in the order of the requests, so a second thread would get those of the first.
+    def checked_send(request: Request[Any]) -> Any:
+        # Replies arrive in request order, so a second thread could receive the first thread's replies.
         if threading.get_ident() != thread:
             raise ProcedureError(
                 "a context can be used only during its call, and only on the thread of that call"
             )
-        check = ValueChecker(database_uuid).checked
+        check = ValueChecker(database_uuid).convert
         query_or_name, *others = astuple(request)
-        checked = [str(check(query_or_name, "STRING")), *map(check, others)]
-        return send(type(request)(*checked))
+        convert = [str(check(query_or_name, "STRING")), *map(check, others)]
+        return send(type(request)(*convert))
 
-    context = ProcedureContext(checking, commits=code.declaration.commits)
+    context = ProcedureContext(checked_send, commits=code.declaration.commits)
     types, size_bytes = [column.type for column in code.declaration.columns], 0
     try:
         for row in code.rows(context, values):
             checker = ValueChecker(database_uuid)
-            yield tuple(map(checker.checked, row, types))
+            yield tuple(map(checker.convert, row, types))
             if (size_bytes := size_bytes + checker.size_bytes) > BATCH_BYTES:
                 size_bytes = 0
                 yield None
@@ -84,7 +84,9 @@ def serve(context: Context, request: Request[Any]) -> Any:
         return context.send(cast(Request[Any], request))
     if not isinstance(request, ReadProjection):
         raise ProcedureError(f"user code cannot send {type(request).__name__}")
-    return importlib.import_module("samyama._engine.gds.buffers").lend(context, request)
+    return importlib.import_module("samyama._engine.gds.buffers").projection_buffers(
+        context, request
+    )
 
 
 class ThreadState(threading.local):

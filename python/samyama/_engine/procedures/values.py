@@ -43,7 +43,7 @@ class ValueChecker:
         #: The approximate size of the checked values in the engine, where nothing is shared.
         self.size_bytes = 0
 
-    def checked(self, value: Any, wanted: str = "ANY") -> object:
+    def convert(self, value: Any, expected_type: str = "ANY") -> object:
         """Returns the value as a Cypher value, using only the exact classes that the engine reads.
 
         NumPy and PyTorch scalars and arrays become Python values. An integer becomes a float where one is expected.
@@ -62,24 +62,26 @@ class ValueChecker:
             self._check_entities(
                 [*value.nodes, *value.relationships] if actual == "PATH" else [value]
             )
-        if value is None or (actual is not None and wanted in (actual, "ANY")):
+        if value is None or (actual is not None and expected_type in (actual, "ANY")):
             return value
-        if actual == "INTEGER" and wanted == "FLOAT":
+        if actual == "INTEGER" and expected_type == "FLOAT":
             return float(value)
         # NumPy converts times that Python cannot represent to integers, even in record fields.
         may_have_times = getattr(getattr(value, "dtype", None), "kind", "") in ("m", "M", "V")
         if actual is None and not may_have_times:
-            # A `longdouble` stays one, because Python has no float of that precision.
+            # A `longdouble` is not converted, because Python has no float of that precision.
             if hasattr(value, "tolist") and type(plain := value.tolist()) is not kind:
-                return self.checked(plain, wanted)
-            if isinstance(value, list | tuple) and (wanted == "ANY" or wanted.startswith("LIST<")):
-                item_type = wanted.removeprefix("LIST<").removesuffix(">")
-                return [self.checked(item, item_type) for item in value]
-            if isinstance(value, Mapping) and wanted in ("ANY", "MAP"):
+                return self.convert(plain, expected_type)
+            if isinstance(value, list | tuple) and (
+                expected_type == "ANY" or expected_type.startswith("LIST<")
+            ):
+                item_type = expected_type.removeprefix("LIST<").removesuffix(">")
+                return [self.convert(item, item_type) for item in value]
+            if isinstance(value, Mapping) and expected_type in ("ANY", "MAP"):
                 return {
-                    self.checked(key, "STRING"): self.checked(item) for key, item in value.items()
+                    self.convert(key, "STRING"): self.convert(item) for key, item in value.items()
                 }
-        expected = "a Cypher value" if wanted == "ANY" else wanted
+        expected = "a Cypher value" if expected_type == "ANY" else expected_type
         raise ProcedureError(f"expected {expected}, got {kind.__name__}")
 
     def _check_entities(self, entities: list[Node | Relationship]) -> None:

@@ -53,8 +53,8 @@ class _CompileFailed(Exception):
         vars(self).update(fields, message=message)
 
 
-def _unavailable(why: str) -> _CompileFailed:
-    message = f"The query was not compiled: {why}."
+def _unavailable(reason: str) -> _CompileFailed:
+    message = f"The query was not compiled: {reason}."
     return _CompileFailed(message, code=codes.NO_THREADS_AVAILABLE, gql_status="51N73")
 
 

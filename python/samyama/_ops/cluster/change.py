@@ -78,7 +78,7 @@ class Members:
             try:
                 Admin(survey.addresses[leader.id], self.login).change_membership(name, body)
             except Rejected as error:
-                # A leader that is losing its quorum cannot reach a new node either, so its verdict is not final.
+                # A leader that is losing its quorum cannot reach a new node either, so its rejection is not final.
                 if self.survey()[1].term != leader.term:
                     raise Unavailable(str(error)) from None
                 raise
@@ -99,7 +99,7 @@ class Members:
         for _ in (poll := Poll(self._timeout_s)):
             try:
                 survey, leader = self.survey()
-                for replica in _catching_up(survey):
+                for replica in _lagging_replicas(survey):
                     reached = (
                         replica.applied,
                         replica.snapshot_bytes[0] if replica.snapshot_bytes else -1,
@@ -183,7 +183,7 @@ def _check_new(node: NodeStatus, leader: NodeStatus, address: str) -> None:
         )
 
 
-def _catching_up(survey: Survey) -> Iterator[Progress]:
+def _lagging_replicas(survey: Survey) -> Iterator[Progress]:
     """Yield the non-voting replicas that are far behind their leader, or not serving yet."""
     for database in by_database(survey):
         if database.is_stopped or database.leader is None:
@@ -208,7 +208,7 @@ def _catching_up(survey: Survey) -> Iterator[Progress]:
 def _check_caught_up(survey: Survey, leader: NodeStatus, nodes: Container[int]) -> None:
     if leader.is_placement_pending:
         raise Unavailable("database placement is pending")
-    for replica in _catching_up(survey):
+    for replica in _lagging_replicas(survey):
         if replica.id in nodes:
             raise Unavailable(
                 f"the replica of {replica.database} on node {replica.id} is not catching up"

@@ -21,8 +21,8 @@ import msgspec
 
 from samyama._base.directory import create_private, staged_directory
 from samyama._core import make_ca, make_certificate
-from samyama._engine.config.contradictions import contradictions
 from samyama._engine.config.schema import Settings
+from samyama._engine.config.validation import find_violations
 from samyama.errors import Rejected
 
 __all__ = ["create_cluster", "renew_certificates"]
@@ -143,7 +143,7 @@ def _configure(id: int, hosts: Sequence[str]) -> str:
 
 def _config_errors(document: dict[str, dict[str, Any]]) -> list[str]:
     try:
-        return list(contradictions(msgspec.convert(document, Settings)))
+        return list(find_violations(msgspec.convert(document, Settings)))
     except msgspec.ValidationError as error:
         return [str(error)]
 

@@ -89,7 +89,7 @@ def by_database(survey: Survey) -> list[DatabaseSurvey]:
         quarantined={s.id: s.quarantined for s in members if s.quarantined is not None},
     )
 
-    def surveyed(listed: ListedDatabase) -> DatabaseSurvey:
+    def survey_database(listed: ListedDatabase) -> DatabaseSurvey:
         # A node that is behind may still have an earlier database of this name, in another group.
         return DatabaseSurvey(
             name=listed.name,
@@ -108,7 +108,7 @@ def by_database(survey: Survey) -> list[DatabaseSurvey]:
             },
         )
 
-    return [*map(surveyed, newest.listed), system]
+    return [*map(survey_database, newest.listed), system]
 
 
 def is_lagging(member: Follower) -> bool:
@@ -140,7 +140,7 @@ def obstacles_to_stop(survey: Survey, node: int) -> list[Obstacle]:
         if database.is_stopped or node not in [*voters, *database.primaries]:
             continue
         needed = len(voters) // 2 + 1
-        remaining = [id for id in _working_voters(database) if id != node and id not in unhealthy]
+        remaining = [id for id in _healthy_voters(database) if id != node and id not in unhealthy]
         if database.leader is None:
             found.append(Obstacle(database=database.name, text="it has no leader"))
         elif database.is_moving:
@@ -155,15 +155,15 @@ def obstacles_to_stop(survey: Survey, node: int) -> list[Obstacle]:
     return found
 
 
-def _working_voters(database: DatabaseSurvey) -> list[int]:
+def _healthy_voters(database: DatabaseSurvey) -> list[int]:
     """Return the voters that serve the database, follow its leader, and have caught up."""
     leader = database.leader
 
-    def works(member: Follower) -> bool:
+    def is_healthy(member: Follower) -> bool:
         replica = database.replicas.get(member.id)
         if replica is None or replica.leader != leader or member.id in database.quarantined:
             return False
         silence_ms = replica.quorum_acked_ms_ago if member.id == leader else member.last_contact_ms
         return silence_ms is not None and silence_ms <= SILENCE_MS_MAX and not is_lagging(member)
 
-    return [member.id for member in database.members if member.voter and works(member)]
+    return [member.id for member in database.members if member.voter and is_healthy(member)]

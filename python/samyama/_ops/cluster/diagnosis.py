@@ -38,7 +38,7 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def diagnose(survey: Survey) -> list[Finding]:
-    """Return all findings, the most severe first."""
+    """Return all findings, most severe first."""
     if len({status.cluster_id for status in survey.statuses}) > 1:
         return [_several_clusters(survey)]
     found = [
@@ -257,12 +257,12 @@ def _replicas(database: DatabaseSurvey, responding: set[int]) -> Iterator[Findin
             advice="it should catch up; if this persists, check its log and its peer network",
         )
     if database.is_moving and name != SYSTEM_DATABASE:
-        have, want = (
+        actual, intended = (
             ", ".join(map(str, sorted(ids))) for ids in (database.voters, database.primaries)
         )
         yield Finding(
             severity="warning",
-            text=f"database {name} is being moved: its primaries are {have}, and should be {want}",
+            text=f"database {name} is being moved: its primaries are {actual}, and should be {intended}",
             advice="the move continues as long as all these nodes are running",
         )
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Protocol
 
 from samyama._base.database_names import name_error
-from samyama._client.admin import PIECE_BYTES, Member, list_members
+from samyama._client.admin import CHUNK_BYTES, Member, list_members
 from samyama._client.client import Client
 from samyama._client.retry import Poll
 from samyama._client.status import NodeStatus
@@ -31,7 +31,7 @@ class Seed(Protocol):
     def fingerprint(self) -> str: ...
     @property
     def size_bytes(self) -> int: ...
-    def pieces(self) -> Iterator[bytes]: ...
+    def chunks(self) -> Iterator[bytes]: ...
 
 
 @dataclass(frozen=True)
@@ -42,10 +42,10 @@ class GraphSeed:
     fingerprint: str
     size_bytes: int
 
-    def pieces(self) -> Iterator[bytes]:
+    def chunks(self) -> Iterator[bytes]:
         with self.path.open("rb") as file:
-            while piece := file.read(PIECE_BYTES):
-                yield piece
+            while chunk := file.read(CHUNK_BYTES):
+                yield chunk
 
 
 def check_database_name(name: str) -> None:
@@ -74,19 +74,19 @@ class Seeder:
             (member for member in self.members if member.id == to), self._receiver
         )
 
-        def pieces() -> Iterator[bytes]:
+        def chunks() -> Iterator[bytes]:
             sent = 0
-            for piece in seed.pieces():
-                sent += len(piece)
+            for chunk in seed.chunks():
+                sent += len(chunk)
                 progress(f"{sent / seed.size_bytes:.0%} sent to {self._receiver.http}")
-                yield piece
+                yield chunk
 
-        return self._receiver.admin.send_seed(pieces(), seed.size_bytes, self._timeout_s)
+        return self._receiver.admin.send_seed(chunks(), seed.size_bytes, self._timeout_s)
 
     def has_copy(self, name: str, fingerprint: str) -> bool:
         """Return whether any member has a database with this content."""
         statuses = (member.admin.status(STATUS_TIMEOUT_S) for member in self.members)
-        return any(status.about(name).fingerprint == fingerprint for status in statuses)
+        return any(status.for_database(name).fingerprint == fingerprint for status in statuses)
 
     def full_members(self) -> list[int]:
         """Return the ids of the members that have reached their memory limit."""
@@ -118,7 +118,8 @@ class Seeder:
             entry.name == name and entry.is_empty for entry in receiver_status.listed
         )
         if is_empty and all(
-            status is None or status.about(name).role == "none" for status in statuses.values()
+            status is None or status.for_database(name).role == "none"
+            for status in statuses.values()
         ):
             raise Unfinished(
                 f"{self._receiver.http} has lost the graph before persisting it; check its log."
@@ -138,6 +139,6 @@ def _is_complete(status: NodeStatus, name: str, fingerprint: str) -> bool:
     listed = next((entry for entry in status.listed if entry.name == name), None)
     if listed is not None and status.id not in listed.primaries + listed.secondaries:
         return True
-    replica = status.about(name)
+    replica = status.for_database(name)
     lacks_vote = listed is not None and status.id in listed.primaries and replica.role == "learner"
     return replica.fingerprint == fingerprint and replica.leader is not None and not lacks_vote

@@ -18,18 +18,20 @@ __all__ = ["Verdict", "compare", "verify"]
 class Verdict(msgspec.Struct, frozen=True, kw_only=True):
     """The fingerprint of each node id at ``index``, which is None if the nodes retain no common index.
 
-    ``silent`` maps each unreachable address to its error.
+    ``unreachable`` maps each unreachable address to its error.
     """
 
     index: int | None
     fingerprints: dict[int, str]
-    silent: dict[str, str]
+    unreachable: dict[str, str]
 
     @property
     def equal(self) -> bool:
         """True if all nodes responded and have the same graph."""
         return (
-            self.index is not None and not self.silent and len(set(self.fingerprints.values())) == 1
+            self.index is not None
+            and not self.unreachable
+            and len(set(self.fingerprints.values())) == 1
         )
 
 
@@ -53,14 +55,14 @@ def verify(addresses: Sequence[str], login: Login, timeout_s: float, database: s
     """Poll the nodes until their replicas can be compared, or the timeout expires."""
     for _ in Poll(timeout_s):
         responses: list[Fingerprints] = []
-        silent: dict[str, str] = {}
+        unreachable: dict[str, str] = {}
         for address in addresses:
             try:
                 responses.append(Admin(address, login).fingerprints(database))
             except Unavailable as error:
-                silent[address] = str(error)
+                unreachable[address] = str(error)
         found = compare(responses)
-        if found is not None and not silent:
+        if found is not None and not unreachable:
             break
     index, fingerprints = found or (None, {})
-    return Verdict(index=index, fingerprints=fingerprints, silent=silent)
+    return Verdict(index=index, fingerprints=fingerprints, unreachable=unreachable)

@@ -9,7 +9,7 @@ being written appears torn.
 
 Its modules, from bytes to the whole directory:
 
-- ``cursor``, ``checksum`` and ``damage``: reading bytes, CRC32C, and the exception for corrupt data.
+- ``cursor``, ``checksum`` and ``corruption``: reading bytes, CRC32C, and the exception for corrupt data.
 - ``values``, ``schema`` and ``effects``: property values, indexes and constraints, and changes to a graph.
 - ``records`` and ``log``: the records of the Raft log, and all its segments together.
 - ``entry``, ``parts`` and ``keys``: what log entries contain, and which forwarding and idempotency
@@ -26,11 +26,11 @@ Example::
     for record in read_log(directory / "log").records:
         print(record.sequence, record.kind.name)
     graph = replay(directory).graph
-    print(f"{graph.fingerprint:032x}")     # equals that of `neo4j` in /status at the same index
+    print(f"{graph.fingerprint:032x}")  # matches `neo4j` in /status at the same index
 """
 
 from samyama._ops.inspect.checksum import crc32c
-from samyama._ops.inspect.damage import Damage
+from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.directory import Replay, Verdict, group_of, replay, snapshots_of, verify
 from samyama._ops.inspect.entry import Header, Proposal, Transaction, read_body, read_proposal
 from samyama._ops.inspect.graph import Graph
@@ -39,11 +39,11 @@ from samyama._ops.inspect.keys import ForwardKey, Keyed, KeyTable
 from samyama._ops.inspect.log import Log, Segment, read_log
 from samyama._ops.inspect.parts import Collector, Parts
 from samyama._ops.inspect.records import Entry, EntryKind, Kind, Leader, LogId, Record, Vote
-from samyama._ops.inspect.snapshot import SnapshotHead, open_snapshot, snapshot_files
+from samyama._ops.inspect.snapshot import SnapshotHeader, open_snapshot, snapshot_files
 
 __all__ = [
     "Collector",
-    "Damage",
+    "Corruption",
     "Entry",
     "EntryKind",
     "Graph",
@@ -61,7 +61,7 @@ __all__ = [
     "ForwardKey",
     "Replay",
     "Segment",
-    "SnapshotHead",
+    "SnapshotHeader",
     "Transaction",
     "Verdict",
     "Vote",

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TypeVar
 
-from samyama._ops.inspect.damage import Damage
+from samyama._ops.inspect.corruption import Corruption
 
 __all__ = ["Cursor"]
 
@@ -33,19 +33,19 @@ class Cursor:
         """The current position in the file."""
         return self._offset + self.at
 
-    def damage(self, what: str) -> Damage:
-        return Damage(self.file, self.offset, what)
+    def corruption(self, what: str) -> Corruption:
+        return Corruption(self.file, self.offset, what)
 
     def take(self, count: int) -> bytes:
         if count > self.left:
-            raise self.damage(f"truncated: expected {count} bytes, found {self.left}")
+            raise self.corruption(f"truncated: expected {count} bytes, found {self.left}")
         chunk = self._data[self.at : self.at + count]
         self.at += count
         return chunk
 
     def u8(self) -> int:
         if self.at >= len(self._data):
-            raise self.damage("truncated: expected another byte")
+            raise self.corruption("truncated: expected another byte")
         self.at += 1
         return self._data[self.at - 1]
 
@@ -72,7 +72,7 @@ class Cursor:
                 break
             shift += 7
         if value >> 64:
-            raise self.damage("varint exceeds 64 bits")
+            raise self.corruption("varint exceeds 64 bits")
         return value
 
     def int_(self) -> int:
@@ -84,7 +84,7 @@ class Cursor:
         """Read the number of items that follow. Each must take at least one byte."""
         count = self.uint()
         if count > self.left:
-            raise self.damage(f"{count} items declared, {self.left} bytes left")
+            raise self.corruption(f"{count} items declared, {self.left} bytes left")
         return count
 
     def text(self) -> str:
@@ -98,7 +98,7 @@ class Cursor:
     def variant(self, variants: Sequence[T], what: str) -> T:
         """Read a byte, and return the item at that position."""
         if (tag := self.u8()) >= len(variants):
-            raise self.damage(f"unknown {what} {tag}")
+            raise self.corruption(f"unknown {what} {tag}")
         return variants[tag]
 
     def text32(self) -> str:
@@ -109,8 +109,8 @@ class Cursor:
         try:
             return raw.decode("utf-8")
         except UnicodeDecodeError as error:
-            raise self.damage(f"invalid UTF-8: {error}") from None
+            raise self.corruption(f"invalid UTF-8: {error}") from None
 
     def expect_end(self, what: str) -> None:
         if self.left:
-            raise self.damage(f"{self.left} bytes are left after {what}")
+            raise self.corruption(f"{self.left} bytes are left after {what}")

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from samyama._ops.inspect.damage import Damage
+from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.entry import read_proposal
 from samyama._ops.inspect.graph import Graph, Inconsistent
 from samyama._ops.inspect.identity import Identity, read_identity, read_peers, read_replicas
@@ -40,20 +40,20 @@ class Replay:
     parts: Collector = field(default_factory=Collector)
 
     @classmethod
-    def of_snapshot(cls, file: Path, progress: Progress | None = None) -> Replay:
-        """Load a snapshot. Raises: Damage."""
+    def from_snapshot(cls, file: Path, progress: Progress | None = None) -> Replay:
+        """Load a snapshot. Raises: Corruption."""
         with open_snapshot(file) as snapshot:
             graph = snapshot.load(None if progress is None else partial(progress, file.name))
-            index = snapshot.head.last.index if snapshot.head.last else None
+            index = snapshot.file_header.last.index if snapshot.file_header.last else None
             return cls(
                 graph, index, keys=snapshot.state.keys, parts=Collector(snapshot.state.parts)
             )
 
     def apply(self, entry: Entry, file: Path) -> None:
-        """Apply the next entry, if the fence and the rules for parts let it take effect. Raises: Damage."""
+        """Apply the next entry, unless it is fenced or an out-of-sequence part. Raises: Corruption."""
         index = entry.id.index
         if self.index is not None and index != self.index + 1:
-            raise Damage(file, 0, f"missing entries between {self.index} and {index}")
+            raise Corruption(file, 0, f"missing entries between {self.index} and {index}")
         self.index = index
         self.parts.observe_leader(entry.id.leader)
         if entry.kind is not EntryKind.proposal or not entry.payload:
@@ -75,17 +75,17 @@ class Replay:
                 graph.finish_transaction(transaction.number)
             except Inconsistent as problem:
                 what = f"entry {index}, transaction {transaction.number}: {problem}"
-                raise Damage(file, 0, what) from None
+                raise Corruption(file, 0, what) from None
             if transaction.keyed is not None:
                 self.keys.record(transaction.keyed, index, transaction.number)
 
 
 @dataclass(slots=True)
 class Verdict:
-    """The result of :func:`verify`. ``damages`` lists the problems; the other fields hold whatever was readable."""
+    """The result of :func:`verify`. ``corruptions`` lists the problems; the other fields hold whatever was readable."""
 
     directory: Path
-    damages: list[Damage] = field(default_factory=list)
+    corruptions: list[Corruption] = field(default_factory=list)
     identity: Identity | None = None
     peers: dict[int, int] = field(default_factory=dict)
     log: Log | None = None
@@ -115,7 +115,7 @@ def group_of(directory: Path, database: str | None = None, log: Log | None = Non
         log: The log of the directory, if it was read already.
 
     Raises:
-        Damage: the graph of ``system`` cannot be read.
+        Corruption: the graph of ``system`` cannot be read.
         ValueError: there is no such database, or it is composite.
     """
     name = (database or "neo4j").lower()
@@ -136,41 +136,41 @@ def verify(directory: Path, progress: Progress | None = None) -> Verdict:
         verdict.identity = read_identity(verdict.directory)
         verdict.peers = read_peers(verdict.directory)
         read_replicas(verdict.directory)
-    except (Damage, FileNotFoundError) as problem:
-        verdict.damages.append(_as_damage(problem, verdict.directory / "IDENTITY"))
+    except (Corruption, FileNotFoundError) as problem:
+        verdict.corruptions.append(_as_corruption(problem, verdict.directory / "IDENTITY"))
     _verify_log(verdict, progress)
     _verify_snapshots(verdict, progress)
-    _verify_cover(verdict)
-    with suppress(Damage, OSError):
+    _verify_snapshot_coverage(verdict)
+    with suppress(Corruption, OSError):
         system = replay(directory, group=SYSTEM, log=verdict.log).graph
         verdict.names = {group: name for name, group in groups_in(system).items()}
     return verdict
 
 
-def _as_damage(problem: Exception, file: Path) -> Damage:
-    return problem if isinstance(problem, Damage) else Damage(file, 0, "it is missing")
+def _as_corruption(problem: Exception, file: Path) -> Corruption:
+    return problem if isinstance(problem, Corruption) else Corruption(file, 0, "it is missing")
 
 
 def _verify_log(verdict: Verdict, progress: Progress | None) -> None:
     directory = verdict.directory / "log"
     if not directory.is_dir():
-        verdict.damages.append(Damage(directory, 0, "it is missing"))
+        verdict.corruptions.append(Corruption(directory, 0, "it is missing"))
         return
     owner = verdict.identity.owner if verdict.identity else None
     report_progress = None if progress is None else lambda done, total: progress("log", done, total)
     verdict.log = log = read_log(directory, owner=owner, progress=report_progress)
-    if log.damage is not None:
-        verdict.damages.append(log.damage)
+    if log.corruption is not None:
+        verdict.corruptions.append(log.corruption)
     elif not (log.segments or (directory / "CURRENT").exists()) and _had_log(verdict.directory):
-        verdict.damages.append(Damage(directory, 0, "it is empty, but the node had a log"))
+        verdict.corruptions.append(Corruption(directory, 0, "it is empty, but the node had a log"))
     parts: defaultdict[int, Collector] = defaultdict(Collector)
     for segment in log.segments:
         for record in segment.records:
             if isinstance(record.value, Entry):
                 try:
                     _verify_entry(record.value, parts[record.group], segment.file, record.offset)
-                except Damage as damage:
-                    verdict.damages.append(damage)
+                except Corruption as corruption:
+                    verdict.corruptions.append(corruption)
 
 
 def _had_log(directory: Path) -> bool:
@@ -181,7 +181,7 @@ def _had_log(directory: Path) -> bool:
 
 
 def _verify_entry(entry: Entry, parts: Collector, file: Path, offset: int) -> None:
-    """Check one entry. Raises: Damage.
+    """Check one entry. Raises: Corruption.
 
     Fencing is not checked: the entry's parts must be consistent regardless.
     """
@@ -200,8 +200,8 @@ def _verify_snapshots(verdict: Verdict, progress: Progress | None) -> None:
         for file in snapshot_files(directory):
             try:
                 verdict.snapshots[file] = _verify_snapshot(verdict, file, progress)
-            except Damage as damage:
-                verdict.damages.append(damage)
+            except Corruption as corruption:
+                verdict.corruptions.append(corruption)
 
 
 def _groups(verdict: Verdict) -> list[int]:
@@ -214,12 +214,12 @@ def _verify_snapshot(verdict: Verdict, file: Path, progress: Progress | None) ->
             progress(file.name, done, total)
 
     with open_snapshot(file) as snapshot:
-        if verdict.identity and snapshot.head.cluster != verdict.identity.cluster:
-            raise Damage(file, 17, "it belongs to another cluster")
+        if verdict.identity and snapshot.file_header.cluster != verdict.identity.cluster:
+            raise Corruption(file, 17, "it belongs to another cluster")
         return snapshot.scan(report_progress)
 
 
-def _verify_cover(verdict: Verdict) -> None:
+def _verify_snapshot_coverage(verdict: Verdict) -> None:
     """Check that everything purged from the log is in a snapshot."""
     for number, group in verdict.log.groups.items() if verdict.log else ():
         if (purged := group.state.purged) is None:
@@ -231,7 +231,7 @@ def _verify_cover(verdict: Verdict) -> None:
             what = (
                 f"the log is purged up to {purged.index}, and the newest snapshot ends at {newest}"
             )
-            verdict.damages.append(Damage(directory, 0, what))
+            verdict.corruptions.append(Corruption(directory, 0, what))
 
 
 def replay(
@@ -246,21 +246,21 @@ def replay(
     Args:
         at: A log index, not before the snapshot's. None means the end of the log, whether committed
             or not.
-        group: The Raft group that stores the database; see :func:`group_of`. None means that of ``neo4j``.
+        group: The Raft group that stores the database; see :func:`group_of`. The default is ``neo4j``.
         log: The log of the directory, if it was read already.
 
     Raises:
-        Damage: a required file is corrupt.
+        Corruption: a required file is corrupt.
         ValueError: the log does not have ``at``, the snapshot is newer, or there is no ``neo4j``.
     """
     directory = Path(directory)
     log = log or read_log(directory / "log")
-    if log.damage is not None:
-        raise log.damage
+    if log.corruption is not None:
+        raise log.corruption
     if group is None:
         group = group_of(directory, log=log)
     files = snapshot_files(snapshots_of(directory, group))
-    result = Replay.of_snapshot(files[0], progress) if files else Replay(Graph(), None)
+    result = Replay.from_snapshot(files[0], progress) if files else Replay(Graph(), None)
     if at is not None and result.index is not None and at < result.index:
         raise ValueError(f"the newest snapshot ends at {result.index}, after {at}")
     for entry in log.groups[group].entries if group in log.groups else ():

@@ -129,13 +129,13 @@ def read_properties(cursor: Cursor) -> Properties:
 
 
 def read_effect(cursor: Cursor) -> Effect:
-    """Read one effect. Raises: Damage."""
+    """Read one effect. Raises: Corruption."""
     tag = cursor.u8()
     match tag:
         case 1:
             kind = cursor.u8()
             if kind >= len(TOKEN_KINDS):
-                raise cursor.damage(f"unknown token kind {kind}")
+                raise cursor.corruption(f"unknown token kind {kind}")
             return CreateToken(kind, cursor.uint(), cursor.text())
         case 2:
             id = cursor.uint()
@@ -164,7 +164,7 @@ def read_effect(cursor: Cursor) -> Effect:
             return CreateConstraint(*read_constraint(cursor))
         case 13:
             return DropConstraint(cursor.text32())
-    raise cursor.damage(f"unknown effect tag {tag}")
+    raise cursor.corruption(f"unknown effect tag {tag}")
 
 
 class Names:

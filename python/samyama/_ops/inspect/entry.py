@@ -10,8 +10,8 @@ from pathlib import Path
 import msgspec
 
 from samyama._ops.inspect.checksum import crc32c
+from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.cursor import Cursor
-from samyama._ops.inspect.damage import Damage
 from samyama._ops.inspect.effects import Effect, read_effect
 from samyama._ops.inspect.keys import Keyed, read_keyed
 from samyama._ops.inspect.records import Leader
@@ -80,7 +80,7 @@ class Proposal(msgspec.Struct, frozen=True):
 class Member(msgspec.Struct, frozen=True):
     """A member of the cluster.
 
-    ``incarnation`` is that of its data directory, or 0 for an initial member until the first membership change.
+    ``incarnation`` identifies its data directory, or is 0 for an initial member until the first membership change.
     """
 
     id: int
@@ -98,14 +98,14 @@ class Membership(msgspec.Struct, frozen=True):
 
 
 def read_proposal(payload: bytes, file: Path | str = "", offset: int = 0) -> Proposal:
-    """Read and check a proposal, without its transactions, which :func:`read_body` reads. Raises: Damage."""
+    """Read and check a proposal, without its transactions, which :func:`read_body` reads. Raises: Corruption."""
     if len(payload) < HEADER_BYTES + CRC_BYTES or payload[:4] != b"SMYE":
-        raise Damage(file, offset, "bad magic number for a proposal")
+        raise Corruption(file, offset, "bad magic number for a proposal")
     if payload[4] != VERSION:
         what = f"unsupported proposal version {payload[4]} (expected {VERSION})"
-        raise Damage(file, offset + 4, what)
+        raise Corruption(file, offset + 4, what)
     if crc32c(payload[:-CRC_BYTES]) != int.from_bytes(payload[-CRC_BYTES:], "little"):
-        raise Damage(file, offset, "proposal checksum mismatch")
+        raise Corruption(file, offset, "proposal checksum mismatch")
     cursor = Cursor(payload[:-CRC_BYTES], file, offset)
     cursor.take(5)
     has_keys = bool(cursor.u8() & 1)
@@ -119,21 +119,21 @@ def read_proposal(payload: bytes, file: Path | str = "", offset: int = 0) -> Pro
         cursor.u32(),
     )
     if length != cursor.left or count == 0:
-        raise cursor.damage("invalid proposal length or count")
+        raise cursor.corruption("invalid proposal length or count")
     if part >= parts:
-        raise cursor.damage(f"part {part} of an entry of {parts} parts")
+        raise cursor.corruption(f"part {part} of an entry of {parts} parts")
     return Proposal(Header(epoch, first, count, has_keys, parts), part, cursor.take(length))
 
 
 def read_body(
     header: Header, body: bytes, file: Path | str = "", offset: int = 0
 ) -> tuple[Transaction, ...]:
-    """Read the transactions of an entry from its body, or from the joined bodies of all its parts. Raises: Damage."""
+    """Read an entry's transactions from its body, or from the joined bodies of its parts. Raises: Corruption."""
     cursor = Cursor(body, file, offset)
     transactions = tuple(_read_transaction(cursor, header.first + n) for n in range(header.count))
     cursor.expect_end("the last transaction")
     if not header.has_keys and any(transaction.keyed for transaction in transactions):
-        raise cursor.damage("a transaction has keys, but its entry declares none")
+        raise cursor.corruption("a transaction has keys, but its entry declares none")
     return transactions
 
 
@@ -152,10 +152,10 @@ def _read_transaction(cursor: Cursor, number: int) -> Transaction:
 
 
 def read_membership(payload: bytes, file: Path | str = "", offset: int = 0) -> Membership:
-    """Read the members of a cluster. Raises: Damage."""
+    """Read the members of a cluster. Raises: Corruption."""
     cursor = Cursor(payload, file, offset)
     if (version := cursor.u8()) != 2:
-        raise cursor.damage(f"unsupported membership version {version} (expected 2)")
+        raise cursor.corruption(f"unsupported membership version {version} (expected 2)")
     voters = tuple(tuple(cursor.u64() for _ in range(cursor.u32())) for _ in range(cursor.u32()))
     members = tuple(
         Member(cursor.u64(), cursor.u64(), cursor.text32(), cursor.text32(), cursor.text32())

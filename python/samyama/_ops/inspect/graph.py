@@ -30,7 +30,7 @@ __all__ = ["Graph", "Inconsistent", "Node", "Relationship"]
 
 
 class Inconsistent(Exception):
-    """An effect cannot be applied to this graph, so the two do not belong together."""
+    """An effect does not match the graph to which it is applied."""
 
 
 @dataclass(slots=True)
@@ -126,9 +126,9 @@ class Graph:
             if any(labels[label_id] == label for label_id in node.labels)
         }
 
-    def _require(self, holds: bool, otherwise: str) -> None:
-        if not holds:
-            raise Inconsistent(otherwise)
+    def _require(self, condition: bool, message: str) -> None:
+        if not condition:
+            raise Inconsistent(message)
 
     def _add(self, fact: int) -> None:
         self.fingerprint = (self.fingerprint + fact) % MODULUS

@@ -10,8 +10,8 @@ from uuid import UUID
 import msgspec
 
 from samyama._ops.inspect.checksum import crc32c
+from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.cursor import Cursor
-from samyama._ops.inspect.damage import Damage
 
 __all__ = ["Identity", "read_identity", "read_peers", "read_replicas"]
 
@@ -41,27 +41,27 @@ class Identity(msgspec.Struct, frozen=True):
 
 
 @contextmanager
-def _checked(file: Path, magic: bytes, version: int) -> Iterator[Cursor]:
+def _open_checked(file: Path, magic: bytes, version: int) -> Iterator[Cursor]:
     """Check magic, version and checksum, and yield a cursor over the content, which must be read to its end."""
     raw = file.read_bytes()
     if len(raw) < 12 or raw[:8] != magic:
-        raise Damage(file, 0, f"it does not begin with {magic.decode()}")
+        raise Corruption(file, 0, f"it does not begin with {magic.decode()}")
     if crc32c(raw[:-4]) != int.from_bytes(raw[-4:], "little"):
-        raise Damage(file, len(raw) - 4, "checksum mismatch")
+        raise Corruption(file, len(raw) - 4, "checksum mismatch")
     cursor = Cursor(raw[8:-4], file, 8)
     if (found := cursor.u16()) != version:
         what = (
             f"format version {found}; this program reads {version}: take a backup with the version"
             " of Samyama that wrote it, and restore that into a new directory"
         )
-        raise Damage(file, 8, what)
+        raise Corruption(file, 8, what)
     yield cursor
     cursor.expect_end("its content")
 
 
 def read_identity(directory: Path) -> Identity:
-    """Read the identity of a node's data directory. Raises: Damage; FileNotFoundError."""
-    with _checked(directory / "IDENTITY", b"SAMYNODE", IDENTITY_VERSION) as cursor:
+    """Read the identity of a node's data directory. Raises: Corruption; FileNotFoundError."""
+    with _open_checked(directory / "IDENTITY", b"SAMYNODE", IDENTITY_VERSION) as cursor:
         return Identity(cursor.take(16), cursor.u64(), cursor.u64(), cursor.flag())
 
 
@@ -70,21 +70,21 @@ def read_peers(directory: Path) -> dict[int, int]:
     file = directory / "PEERS"
     if not file.exists():
         return {}
-    with _checked(file, b"SAMYKNWN", IDENTITY_VERSION) as cursor:
+    with _open_checked(file, b"SAMYKNWN", IDENTITY_VERSION) as cursor:
         return {cursor.u64(): cursor.u64() for _ in range(cursor.u32())}
 
 
 def read_replicas(directory: Path) -> dict[int, str]:
     """Return the phase of the node's replica of each group: initial member, member, removed or quarantined.
 
-    Raises: Damage.
+    Raises: Corruption.
     """
     file = directory / "REPLICAS"
     if not file.exists():
         if any(directory.glob("log/*")):
-            raise Damage(file, 0, "it is missing, but the node has a log")
+            raise Corruption(file, 0, "it is missing, but the node has a log")
         return {}
-    with _checked(file, b"SAMYREPL", 2) as cursor:
+    with _open_checked(file, b"SAMYREPL", 2) as cursor:
         cursor.u32()
         phases = {}
         for _ in range(cursor.u32()):

@@ -16,7 +16,7 @@ from samyama._ops.inspect.cursor import Cursor
 
 __all__ = [
     "KeyEntry",
-    "ClientKeyEntry",
+    "IdempotencyKeyEntry",
     "KeyTable",
     "Keyed",
     "ForwardKey",
@@ -69,20 +69,20 @@ class KeyEntry(msgspec.Struct, frozen=True):
     results: bytes
 
 
-class ClientKeyEntry(msgspec.Struct, frozen=True):
+class IdempotencyKeyEntry(msgspec.Struct, frozen=True):
     stamp_ms: int
     transaction: KeyEntry
 
 
 def read_keyed(cursor: Cursor) -> Keyed:
-    """Read a transaction's keys, which fill the rest of ``cursor``. Raises: Damage."""
+    """Read a transaction's keys, which fill the rest of ``cursor``. Raises: Corruption."""
     forward = ForwardKey(*(cursor.u64() for _ in range(4))) if cursor.flag() else None
     client = cursor.text32() if cursor.flag() else None
     if forward is None and client is None:
-        raise cursor.damage("there is no key")
+        raise cursor.corruption("there is no key")
     is_abandoned, stamp_ms, table_bytes_max = cursor.flag(), cursor.u64(), cursor.u32()
     if (length := cursor.u32()) > STORED_RESULTS_BYTES_MAX:
-        raise cursor.damage(f"results of {length} bytes")
+        raise cursor.corruption(f"results of {length} bytes")
     results = cursor.take(length)
     cursor.expect_end("a transaction's keys")
     return Keyed(forward, client, stamp_ms, is_abandoned, results, table_bytes_max)
@@ -113,12 +113,12 @@ class KeyTable:
 
     #: Forwarding keys, by the node that forwarded.
     forwarding: dict[int, Forwarding] = field(default_factory=dict)
-    #: Idempotency keys by their text, the oldest first.
-    clients: dict[str, ClientKeyEntry] = field(default_factory=dict)
+    #: Idempotency keys by their text, oldest first.
+    clients: dict[str, IdempotencyKeyEntry] = field(default_factory=dict)
     client_bytes: int = 0
 
     @property
-    def forward_keys(self) -> int:
+    def forwarding_keys(self) -> int:
         return sum(len(forwarding.entries) for forwarding in self.forwarding.values())
 
     def record(self, keyed: Keyed, index: int, number: int) -> None:
@@ -126,14 +126,14 @@ class KeyTable:
         entry = KeyEntry(index, number, keyed.is_abandoned, keyed.results)
         if keyed.client is not None:
             self._record_client(
-                keyed.client, ClientKeyEntry(keyed.stamp_ms, entry), keyed.table_bytes_max
+                keyed.client, IdempotencyKeyEntry(keyed.stamp_ms, entry), keyed.table_bytes_max
             )
         if keyed.forward is not None:
             self._record_forward(
                 keyed.forward, entry, min(FORWARD_KEYS_BYTES_MAX, keyed.table_bytes_max // 2)
             )
 
-    def _record_client(self, key: str, entry: ClientKeyEntry, bytes_max: int) -> None:
+    def _record_client(self, key: str, entry: IdempotencyKeyEntry, bytes_max: int) -> None:
         if key in self.clients:
             return
         self._add_client(key, entry)
@@ -144,7 +144,7 @@ class KeyTable:
             evicted = self.clients.pop(oldest)
             self.client_bytes -= _client_bytes(oldest, evicted)
 
-    def _add_client(self, key: str, entry: ClientKeyEntry) -> None:
+    def _add_client(self, key: str, entry: IdempotencyKeyEntry) -> None:
         self.clients[key] = entry
         self.client_bytes += _client_bytes(key, entry)
 
@@ -168,12 +168,12 @@ class KeyTable:
             ]
 
 
-def _client_bytes(key: str, entry: ClientKeyEntry) -> int:
+def _client_bytes(key: str, entry: IdempotencyKeyEntry) -> int:
     return KEY_BYTES + len(key.encode()) + len(entry.transaction.results)
 
 
 def read_key_table(cursor: Cursor) -> KeyTable:
-    """Read the table, which fills the rest of ``cursor``. Raises: Damage."""
+    """Read the table, which fills the rest of ``cursor``. Raises: Corruption."""
     table = KeyTable()
     for _ in range(cursor.u32()):
         node = cursor.u64()
@@ -186,7 +186,7 @@ def read_key_table(cursor: Cursor) -> KeyTable:
     clients = []
     for _ in range(cursor.u32()):
         key, entry = cursor.text32(), _read_key_entry(cursor)
-        clients.append((key, ClientKeyEntry(cursor.u64(), entry)))
+        clients.append((key, IdempotencyKeyEntry(cursor.u64(), entry)))
     for key, client in sorted(clients, key=lambda each: each[1].transaction.number):
         table._add_client(key, client)
     cursor.expect_end("the keys")

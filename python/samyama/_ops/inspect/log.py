@@ -14,23 +14,23 @@ from pathlib import Path
 import msgspec
 
 from samyama._ops.inspect.checksum import crc32c
+from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.cursor import Cursor
-from samyama._ops.inspect.damage import Damage
 from samyama._ops.inspect.records import (
     BLOCK_BYTES,
-    HEAD_BYTES,
+    RECORD_HEADER_BYTES,
     SYSTEM,
     Checkpoint,
     Entry,
-    Head,
     Kind,
     LogId,
     Record,
+    RecordHeader,
     State,
     Vote,
     read_checkpoint,
-    read_head,
     read_record,
+    read_record_header,
 )
 
 __all__ = ["GroupLog", "Log", "Segment", "Tear", "read_header", "read_log", "segment_files"]
@@ -61,7 +61,7 @@ class GroupLog:
 
     def is_complete(self) -> bool:
         """Return whether no required entry is in a missing segment."""
-        return self.missing_until <= _after(self.state.purged)
+        return self.missing_until <= _next_index(self.state.purged)
 
 
 @dataclass(slots=True)
@@ -90,7 +90,7 @@ class Log:
     segments: list[Segment] = field(default_factory=list)
     groups: dict[int, GroupLog] = field(default_factory=dict)
     tear: Tear | None = None
-    damage: Damage | None = None
+    corruption: Corruption | None = None
 
     @property
     def records(self) -> Iterator[Record]:
@@ -109,8 +109,7 @@ def read_log(
 
     Args:
         directory: The directory that contains the segments.
-        owner: The cluster and node that the log must belong to. None accepts what the oldest
-            segment says.
+        owner: The cluster and node that the log must belong to. None accepts the oldest segment's owner.
         progress: Called with the number of bytes read so far and the total.
 
     Does not raise on corruption: the result describes it, and holds everything that was
@@ -120,33 +119,33 @@ def read_log(
 
 
 def segment_files(directory: Path) -> list[tuple[int, Path]]:
-    """Return the segments in the directory ``log/`` with their numbers, the oldest first."""
+    """Return the segments in the directory ``log/`` with their numbers, oldest first."""
     named = ((_NAME.fullmatch(file.name), file) for file in directory.iterdir())
     return sorted((int(found[1], 16), file) for found, file in named if found)
 
 
 def read_header(file: Path, number: int, data: bytes, owner: bytes | None) -> Segment:
-    """Read the header of a segment. ``owner`` None accepts any cluster and node. Raises: Damage."""
+    """Read the header of a segment. ``owner`` None accepts any cluster and node. Raises: Corruption."""
     if len(data) < HEADER_BYTES:
-        raise Damage(file, len(data), "the file is shorter than a header")
+        raise Corruption(file, len(data), "the file is shorter than a header")
     if data[:8] != b"SAMYAWAL":
-        raise Damage(file, 0, "bad magic number for a log segment")
+        raise Corruption(file, 0, "bad magic number for a log segment")
     stored = int.from_bytes(data[HEADER_BYTES - 4 : HEADER_BYTES], "little")
     if crc32c(data[: HEADER_BYTES - 4]) != stored:
-        raise Damage(file, HEADER_BYTES - 4, "header checksum mismatch")
+        raise Corruption(file, HEADER_BYTES - 4, "header checksum mismatch")
     cursor = Cursor(data[8 : HEADER_BYTES - 4], file, 8)
     version = int.from_bytes(cursor.take(2), "little")
     if version != 1:
-        raise Damage(file, 8, f"format version {version}; this program reads 1")
+        raise Corruption(file, 8, f"format version {version}; this program reads 1")
     if (stored_number := cursor.u64()) != number:
-        raise Damage(
+        raise Corruption(
             file,
             10,
             f"it was renamed: its first sequence number is {stored_number}, the name says {number}",
         )
     found = cursor.take(24)
     if owner not in (None, found):
-        raise Damage(file, 18, "it belongs to another cluster or node")
+        raise Corruption(file, 18, "it belongs to another cluster or node")
     return Segment(file, number, found, read_checkpoint(cursor), len(data))
 
 
@@ -158,7 +157,7 @@ class _LogReader:
         self.owner, self.progress = owner, progress
         self.sequence = 0
         #: For each segment that follows a gap, by number: the error to raise if data in the gap is needed.
-        self.gaps: dict[int, Damage] = {}
+        self.gaps: dict[int, Corruption] = {}
         self.before_gap: dict[int, GroupLog] = {}
 
     def read(self) -> Log:
@@ -175,8 +174,8 @@ class _LogReader:
                 if self.progress is not None:
                     self.progress(done, total)
             self._check()
-        except Damage as damage:
-            log.damage = damage
+        except Corruption as corruption:
+            log.corruption = corruption
         return log
 
     def _read_segment(self, file: Path, number: int, data: bytes) -> None:
@@ -184,18 +183,18 @@ class _LogReader:
         segment = read_header(file, number, data, self.owner)
         if log.segments and not (last := log.segments[-1]).sealed:
             what = f"record {self.sequence} cannot be read, and later segments exist"
-            raise Damage(last.file, last.end, what)
+            raise Corruption(last.file, last.end, what)
         self.owner = segment.owner
         if not log.segments or number != self.sequence:
             self.gaps[number] = self._describe_gap(segment)
             # A group whose state does not follow was deleted in the meantime.
             self.before_gap, log.groups = log.groups, {}
-            log.groups[SYSTEM] = _bridge(
+            log.groups[SYSTEM] = _bridge_gap(
                 self.before_gap.pop(SYSTEM, None), segment.began_with, number
             )
             self.sequence = number
         elif segment.began_with != log.groups[SYSTEM].state:
-            raise Damage(file, 0, "its header disagrees with the segments before it")
+            raise Corruption(file, 0, "its header disagrees with the segments before it")
         log.segments.append(segment)
         self._read_records(segment, data)
 
@@ -203,99 +202,103 @@ class _LogReader:
         seed = _seed(segment)
         at = HEADER_BYTES
         while True:
-            head = read_head(data, at, seed)
-            if head is None or head.sequence != self.sequence:
+            header = read_record_header(data, at, seed)
+            if header is None or header.sequence != self.sequence:
                 break
-            record = read_record(data, at, head, seed, str(segment.file), segment.number)
+            record = read_record(data, at, header, seed, str(segment.file), segment.number)
             if record is None:
                 break
             if segment.sealed:
-                raise Damage(segment.file, at, "found records after the seal")
+                raise Corruption(segment.file, at, "found records after the seal")
             self._apply_record(segment, record)
             segment.records.append(record)
-            at += head.extent
+            at += header.extent
             self.sequence += 1
             segment.end, segment.sealed = at, record.kind is Kind.seal
 
     def _apply_record(self, segment: Segment, record: Record) -> None:
         groups = self.log.groups
         group = groups.get(record.group)
-        if record.kind is Kind.forget:
+        if record.kind is Kind.drop_group:
             groups.pop(record.group, None)
             return
         if isinstance(record.value, State):
             recorded = record.value.checkpoint
             if group is None and segment.number in self.gaps:
-                group = _bridge(self.before_gap.pop(record.group, None), recorded, segment.number)
+                group = _bridge_gap(
+                    self.before_gap.pop(record.group, None), recorded, segment.number
+                )
             elif group is None or group.state != recorded:
                 what = (
                     f"the state of Raft group {record.group} disagrees with the segments before it"
                 )
-                raise Damage(segment.file, record.offset, what)
+                raise Corruption(segment.file, record.offset, what)
         elif group is None:
             group = GroupLog(Checkpoint())
         groups[record.group] = group
         try:
             _append(group, record)
         except ValueError as problem:
-            raise Damage(segment.file, record.offset, str(problem)) from None
+            raise Corruption(segment.file, record.offset, str(problem)) from None
 
     def _check_tail(self, segment: Segment, data: bytes) -> Tear | None:
-        """Classify what follows the last good record: return None for zeros, or a torn tail. Raises: Damage."""
+        """Classify what follows the last good record: return None for zeros, or a torn tail. Raises: Corruption."""
         at, expected = segment.end, self.sequence
         rest = data[at:].rstrip(b"\0")
         if not rest:
             return None
         tear = Tear(str(segment.file), at, len(rest))
         seed = _seed(segment)
-        for distance in range(8, len(rest) - HEAD_BYTES + 1, 8):
-            later = read_head(data, at + distance, seed)
+        for distance in range(8, len(rest) - RECORD_HEADER_BYTES + 1, 8):
+            later = read_record_header(data, at + distance, seed)
             if later is not None and later.batch_first > expected:
-                raise Damage(
+                raise Corruption(
                     segment.file,
                     at,
                     f"record {expected} cannot be read, but record {later.sequence} of a later flush follows "
                     f"{distance} bytes after it",
                 )
-        head = read_head(data, at, seed)
-        if head is None:
-            if not any(data[at : at + HEAD_BYTES]):
+        header = read_record_header(data, at, seed)
+        if header is None:
+            if not any(data[at : at + RECORD_HEADER_BYTES]):
                 return tear
-            extent = HEAD_BYTES + 8
+            extent = RECORD_HEADER_BYTES + 8
         else:
-            self._reject_head(segment, head)
-            extent = head.extent
+            self._reject_header(segment, header)
+            extent = header.extent
         end_is_missing = len(rest) < extent or len(data) - at < extent
         if end_is_missing or _has_empty_block(data, at, extent):
             return tear
-        raise Damage(
+        raise Corruption(
             segment.file,
             at,
             f"record {expected} has the wrong checksum and is not a torn write",
         )
 
-    def _reject_head(self, segment: Segment, head: Head) -> None:
+    def _reject_header(self, segment: Segment, header: RecordHeader) -> None:
         at, expected = segment.end, self.sequence
-        if head.sequence != expected:
-            raise Damage(segment.file, at, f"found record {head.sequence}, expected {expected}")
-        if head.version != 1:
-            raise Damage(
+        if header.sequence != expected:
+            raise Corruption(
+                segment.file, at, f"found record {header.sequence}, expected {expected}"
+            )
+        if header.version != 1:
+            raise Corruption(
                 segment.file,
                 at,
-                f"record {expected} has format version {head.version}: a newer release wrote it",
+                f"record {expected} has format version {header.version}: a newer release wrote it",
             )
 
-    def _describe_gap(self, following: Segment) -> Damage:
+    def _describe_gap(self, following: Segment) -> Corruption:
         """Return the error to raise if data is needed from the gap before a segment."""
         if not self.log.segments:
             what = f"the log begins with record {following.number}, and the segments before it are missing"
-            return Damage(following.file, 0, what)
+            return Corruption(following.file, 0, what)
         last = self.log.segments[-1]
         what = (
             f"the segment that begins with record {self.sequence} is missing; the next one begins "
             f"with {following.number}"
         )
-        return Damage(last.file, last.end, what)
+        return Corruption(last.file, last.end, what)
 
     def _check(self) -> None:
         log = self.log
@@ -309,32 +312,34 @@ class _LogReader:
             try:
                 _check_group(group)
             except ValueError as problem:
-                raise Damage(newest.file, newest.end, f"Raft group {number}: {problem}") from None
+                raise Corruption(
+                    newest.file, newest.end, f"Raft group {number}: {problem}"
+                ) from None
 
 
-def _after(id: LogId | None) -> int:
+def _next_index(id: LogId | None) -> int:
     """Return the index that follows an entry, or 0 for none."""
     return 0 if id is None else id.index + 1
 
 
 def _truncate(group: GroupLog, keep: LogId | None) -> None:
-    group.missing_until = min(group.missing_until, _after(keep))
-    while group.entries and group.entries[-1].id.index >= _after(keep):
+    group.missing_until = min(group.missing_until, _next_index(keep))
+    while group.entries and group.entries[-1].id.index >= _next_index(keep):
         group.entries.pop()
 
 
-def _bridge(before: GroupLog | None, state: Checkpoint, segment: int) -> GroupLog:
+def _bridge_gap(before: GroupLog | None, state: Checkpoint, segment: int) -> GroupLog:
     """Return the log of a group that has ``state`` after missing segments.
 
-    If its last entry was read before them, all earlier ones are valid too. Otherwise none of them is needed any more.
+    If its last entry was read before them, all earlier ones are valid too. Otherwise they are no longer needed.
     """
-    if before is not None and _after(before.state.purged) <= _after(state.purged):
+    if before is not None and _next_index(before.state.purged) <= _next_index(state.purged):
         _truncate(before, state.last)
         if before.entries and before.entries[-1].id == state.last:
             before.state = state
-            before.entries = [e for e in before.entries if e.id.index >= _after(state.purged)]
+            before.entries = [e for e in before.entries if e.id.index >= _next_index(state.purged)]
             return before
-    return GroupLog(state, missing_until=_after(state.last), begins_in=segment)
+    return GroupLog(state, missing_until=_next_index(state.last), begins_in=segment)
 
 
 def _append(group: GroupLog, record: Record) -> None:
@@ -363,7 +368,7 @@ def _append(group: GroupLog, record: Record) -> None:
 
 
 def _check_group(group: GroupLog) -> None:
-    """Check that nothing of a group is missing. Raises: ValueError."""
+    """Check that a group's log is complete. Raises: ValueError."""
     state = group.state
     if state.purged and group.entries and group.entries[0].id.index != state.purged.index + 1:
         raise ValueError(

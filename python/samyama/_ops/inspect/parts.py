@@ -21,14 +21,14 @@ class Parts(msgspec.Struct, frozen=True):
 
 
 class PartStatus(Enum):
-    """Why a part makes no transactions visible: more parts must follow, or it is out of sequence."""
+    """Why a part yields no transactions: the entry is incomplete, or the part is out of sequence."""
 
     waits = "waits"
     misplaced = "misplaced"
 
 
 class Collector:
-    """Takes proposals in the order of the log. The caller passes only those that the fence accepts."""
+    """Consumes proposals in log order. The caller passes only those that the fence accepts."""
 
     def __init__(self, parts: Parts | None = None) -> None:
         self.header = parts.header if parts else None
@@ -45,7 +45,7 @@ class Collector:
     def take(
         self, proposal: Proposal, file: Path | str = "", offset: int = 0
     ) -> tuple[Transaction, ...] | PartStatus:
-        """Return the transactions that become visible with this proposal, or why none do. Raises: Damage."""
+        """Return the transactions that become visible with this proposal, or why none do. Raises: Corruption."""
         if proposal.is_whole:
             self.drop()
             return read_body(proposal.header, proposal.body, file, offset)

@@ -12,11 +12,11 @@ from samyama._ops.inspect.cursor import Cursor
 __all__ = [
     "BLOCK_BYTES",
     "Checkpoint",
-    "HEAD_BYTES",
+    "RECORD_HEADER_BYTES",
     "SYSTEM",
     "Entry",
     "EntryKind",
-    "Head",
+    "RecordHeader",
     "Kind",
     "Leader",
     "LogId",
@@ -24,13 +24,13 @@ __all__ = [
     "State",
     "Vote",
     "read_checkpoint",
-    "read_head",
+    "read_record_header",
     "read_log_id",
     "read_optional_id",
     "read_record",
 ]
 
-HEAD_BYTES, ALIGN_BYTES, BLOCK_BYTES = 32, 8, 512
+RECORD_HEADER_BYTES, ALIGN_BYTES, BLOCK_BYTES = 32, 8, 512
 PADDING = 0xA5
 VERSION = 1
 #: The Raft group of the database ``system``.
@@ -47,7 +47,7 @@ class Kind(IntEnum):
     commit = 5
     seal = 6
     state = 7
-    forget = 8
+    drop_group = 8
 
 
 class EntryKind(IntEnum):
@@ -89,7 +89,7 @@ class Entry(msgspec.Struct, frozen=True):
     payload: bytes
 
 
-class Head(msgspec.Struct, frozen=True):
+class RecordHeader(msgspec.Struct, frozen=True):
     """The first 32 bytes of a record, with a verified checksum."""
 
     body_crc: int
@@ -104,7 +104,7 @@ class Head(msgspec.Struct, frozen=True):
     @property
     def extent(self) -> int:
         """The size of the whole record in bytes."""
-        return (HEAD_BYTES + self.length) // ALIGN_BYTES * ALIGN_BYTES + ALIGN_BYTES
+        return (RECORD_HEADER_BYTES + self.length) // ALIGN_BYTES * ALIGN_BYTES + ALIGN_BYTES
 
     @property
     def batch_first(self) -> int:
@@ -131,13 +131,13 @@ class Checkpoint(msgspec.Struct, frozen=True):
             case Kind.commit, LogId():
                 return msgspec.structs.replace(self, committed=value)
             case Kind.purge, LogId():
-                behind = last is None or last.index < value.index
-                return msgspec.structs.replace(self, purged=value, last=value if behind else last)
+                trailer = last is None or last.index < value.index
+                return msgspec.structs.replace(self, purged=value, last=value if trailer else last)
             case Kind.truncation, (LogId() | None) as keep:
                 shorter = last is not None and (keep is None or keep.index < last.index)
                 return msgspec.structs.replace(self, last=keep if shorter else last)
             case Kind.state, State(checkpoint=declared):
-                # Entries that are repeated follow.
+                # The rewritten entries follow.
                 last = declared.purged if value.is_repeated else declared.last
                 return msgspec.structs.replace(declared, last=last)
         return self
@@ -152,7 +152,7 @@ class State(msgspec.Struct, frozen=True):
 
 
 class Record(msgspec.Struct, frozen=True):
-    """One record. ``value`` is None for a seal, the end of a group, and a truncation that removes all entries."""
+    """One record. ``value`` is None for a seal, a dropped group, and a truncation that removes all entries."""
 
     segment: int
     offset: int
@@ -169,10 +169,10 @@ class Record(msgspec.Struct, frozen=True):
 Value = Entry | Vote | LogId | State | None
 
 
-def read_head(data: bytes, at: int, seed: int) -> Head | None:
+def read_record_header(data: bytes, at: int, seed: int) -> RecordHeader | None:
     """Read a record header. Returns None if its checksum is wrong."""
-    raw = data[at : at + HEAD_BYTES]
-    if len(raw) < HEAD_BYTES or not any(raw):
+    raw = data[at : at + RECORD_HEADER_BYTES]
+    if len(raw) < RECORD_HEADER_BYTES or not any(raw):
         return None
     if crc32c(raw[4:], seed) != int.from_bytes(raw[:4], "little"):
         return None
@@ -185,30 +185,35 @@ def read_head(data: bytes, at: int, seed: int) -> Head | None:
         cursor.u8(),
     )
     cursor.u8()
-    return Head(body_crc, length, kind, version, mask, cursor.u32(), cursor.u32(), cursor.u64())
+    return RecordHeader(
+        body_crc, length, kind, version, mask, cursor.u32(), cursor.u32(), cursor.u64()
+    )
 
 
 def read_record(
-    data: bytes, at: int, head: Head, seed: int, file: str, segment: int
+    data: bytes, at: int, header: RecordHeader, seed: int, file: str, segment: int
 ) -> Record | None:
     """Read the rest of a record after its header. Returns None if payload, padding, kind or version is wrong."""
-    start = at + HEAD_BYTES
+    start = at + RECORD_HEADER_BYTES
     payload, padding = (
-        data[start : start + head.length],
-        data[start + head.length : at + head.extent],
+        data[start : start + header.length],
+        data[start + header.length : at + header.extent],
     )
-    if len(payload) < head.length or len(padding) < head.extent - HEAD_BYTES - head.length:
+    if (
+        len(payload) < header.length
+        or len(padding) < header.extent - RECORD_HEADER_BYTES - header.length
+    ):
         return None
-    if padding.strip(bytes([PADDING])) or head.version != VERSION or head.kind not in _KINDS:
+    if padding.strip(bytes([PADDING])) or header.version != VERSION or header.kind not in _KINDS:
         return None
-    if crc32c(payload, seed) != head.body_crc:
+    if crc32c(payload, seed) != header.body_crc:
         return None
-    if head.mask:
-        payload = payload.translate(bytes(byte ^ head.mask for byte in range(256)))
-    kind = Kind(head.kind)
+    if header.mask:
+        payload = payload.translate(bytes(byte ^ header.mask for byte in range(256)))
+    kind = Kind(header.kind)
     value = _read_value(kind, Cursor(payload, file, start))
     return Record(
-        segment, at, head.extent, head.sequence, head.batch_first, head.group, kind, value
+        segment, at, header.extent, header.sequence, header.batch_first, header.group, kind, value
     )
 
 
@@ -217,7 +222,7 @@ def _read_value(kind: Kind, cursor: Cursor) -> Value:
         case Kind.entry:
             id, entry_kind = read_log_id(cursor), cursor.u8()
             if entry_kind not in _ENTRY_KINDS:
-                raise cursor.damage(f"unknown kind of entry {entry_kind}")
+                raise cursor.corruption(f"unknown kind of entry {entry_kind}")
             return Entry(id, EntryKind(entry_kind), cursor.take(cursor.left))
         case Kind.vote:
             return Vote(read_leader(cursor), cursor.u8() != 0)
@@ -228,7 +233,7 @@ def _read_value(kind: Kind, cursor: Cursor) -> Value:
         case Kind.state:
             is_repeated = cursor.u8() != 0
             return State(read_checkpoint(cursor), is_repeated)
-        case Kind.seal | Kind.forget:
+        case Kind.seal | Kind.drop_group:
             return None
 
 

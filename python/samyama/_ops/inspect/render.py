@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from samyama._ops.inspect.damage import Damage
+from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.directory import Verdict
 from samyama._ops.inspect.effects import CreateNode, Effect, Names, SetNodeProperty, show_effect
 from samyama._ops.inspect.entry import (
@@ -38,7 +38,7 @@ from samyama._ops.inspect.snapshot import Content, Snapshot, SnapshotState
 
 __all__ = [
     "Selection",
-    "describe_damage",
+    "describe_corruption",
     "log_lines",
     "plain",
     "record_documents",
@@ -63,8 +63,8 @@ def plain(value: Any) -> Any:
     return value
 
 
-def describe_damage(damage: Damage) -> dict[str, Any]:
-    return {"file": str(damage.file), "offset": damage.offset, "what": damage.what}
+def describe_corruption(corruption: Corruption) -> dict[str, Any]:
+    return {"file": str(corruption.file), "offset": corruption.offset, "what": corruption.what}
 
 
 #: A membership, or a proposal with the transactions that become visible with it.
@@ -79,7 +79,7 @@ class _PayloadReader:
         self._parts: defaultdict[int, Collector] = defaultdict(Collector)
 
     def read(self, entry: Entry, record: Record) -> Payload | None:
-        """Return the payload of the entry in a record, or None if it is blank. Raises: Damage."""
+        """Return the payload of the entry in a record, or None if it is blank. Raises: Corruption."""
         offset, parts = record.offset, self._parts[record.group]
         parts.observe_leader(entry.id.leader)
         if entry.kind is EntryKind.membership:
@@ -152,8 +152,8 @@ def _record_document(record: Record, reader: _PayloadReader) -> dict[str, Any]:
     document |= {"id": plain(value.id), "entry": value.kind.name}
     try:
         return document | {"payload": _payload_document(reader.read(value, record))}
-    except Damage as damage:
-        return document | {"damage": describe_damage(damage)}
+    except Corruption as corruption:
+        return document | {"corruption": describe_corruption(corruption)}
 
 
 def _payload_document(payload: Payload | None) -> Any:
@@ -179,18 +179,18 @@ def log_lines(log: Log, selection: Selection, *, effects: bool) -> Iterator[str]
                 group = known[record.group]
                 yield from _entry_lines(record, value, reader, group, is_shown, effects, batch)
             elif is_shown:
-                what = f"{_of_group(record)}{_show_mark(value)}"
-                yield f"{_place(record, batch)} {record.kind.name:<10} {what}".rstrip()
+                what = f"{_group_label(record)}{_show_mark(value)}"
+                yield f"{_location(record, batch)} {record.kind.name:<10} {what}".rstrip()
             batch = record.batch_first
     if log.tear is not None:
         yield f"{log.tear.offset:>8}  torn: {log.tear.bytes} bytes of an incomplete write"
 
 
-def _of_group(record: Record) -> str:
+def _group_label(record: Record) -> str:
     return "" if record.kind is Kind.seal else f"group {record.group}: "
 
 
-def _place(record: Record, batch: int | None) -> str:
+def _location(record: Record, batch: int | None) -> str:
     # A bar marks the first record of a new batch: the flush of the previous batch ended before it.
     mark = " " if record.batch_first == batch else "|"
     return f"{record.offset:>8} {mark} {record.sequence:>6}"
@@ -204,7 +204,7 @@ def _show_mark(value: Value) -> str:
         case LogId():
             return f"up to {value}"
         case State(checkpoint=state, is_repeated=is_repeated):
-            suffix = ", its entries follow again" if is_repeated else ""
+            suffix = ", entries rewritten below" if is_repeated else ""
             return f"ends with {state.last or 'nothing'}{suffix}"
     return ""
 
@@ -220,8 +220,8 @@ def _entry_lines(
 ) -> Iterator[str]:
     try:
         payload = reader.read(entry, record)
-    except Damage as damage:
-        yield f"{_place(record, batch)} entry      {_of_group(record)}{entry.id}: {damage.what}"
+    except Corruption as corruption:
+        yield f"{_location(record, batch)} entry      {_group_label(record)}{entry.id}: {corruption.what}"
         return
     transactions: tuple[Transaction, ...] = ()
     if isinstance(payload, tuple) and not isinstance(payload[1], PartStatus):
@@ -232,7 +232,7 @@ def _entry_lines(
             names.record(effect)
     if not inside:
         return
-    yield f"{_place(record, batch)} entry      {_of_group(record)}{entry.id} {_summary(entry, payload)}"
+    yield f"{_location(record, batch)} entry      {_group_label(record)}{entry.id} {_summary(entry, payload)}"
     if not effects:
         return
     for transaction in transactions:
@@ -292,7 +292,7 @@ def state_document(state: SnapshotState) -> dict[str, Any]:
         "ranges": plain(state.ranges),
         "parts": parts
         and {"header": plain(parts.header), "bodies_bytes": [len(body) for body in parts.bodies]},
-        "forward_keys": [
+        "forwarding_keys": [
             {
                 "node": node,
                 "incarnation": f"{forwarding.incarnation:016x}",
@@ -305,7 +305,7 @@ def state_document(state: SnapshotState) -> dict[str, Any]:
             }
             for node, forwarding in keys.forwarding.items()
         ],
-        "client_keys": {
+        "idempotency_keys": {
             key: {"stamp_ms": client.stamp_ms, **_key_entry_document(client.transaction)}
             for key, client in keys.clients.items()
         },
@@ -322,17 +322,17 @@ def _key_entry_document(entry: KeyEntry) -> dict[str, Any]:
 
 
 def snapshot_lines(snapshot: Snapshot, content: Content | None) -> Iterator[str]:
-    head, state, header = snapshot.head, snapshot.state, snapshot.header
+    file_header, state, header = snapshot.file_header, snapshot.state, snapshot.header
     yield f"{snapshot.file}: {snapshot.bytes} bytes"
-    yield f"  cluster       {head.cluster.hex()}"
-    yield f"  last entry    {head.last or 'none'}"
-    members = ", ".join(f"{m.id} at {m.peer}" for m in head.membership.members)
-    yield f"  members       {members} (entry {head.membership_id or 'none'})"
+    yield f"  cluster       {file_header.cluster.hex()}"
+    yield f"  last entry    {file_header.last or 'none'}"
+    members = ", ".join(f"{m.id} at {m.peer}" for m in file_header.membership.members)
+    yield f"  members       {members} (entry {file_header.membership_id or 'none'})"
     yield f"  transactions  {header.transaction_number}, in {len(state.ranges)} writer epochs"
     if state.parts is not None:
         entry_header, received = state.parts.header, len(state.parts.bodies)
         yield f"  parts         {received} of {entry_header.parts} of transaction {entry_header.first}"
-    yield f"  keys          {len(state.keys.clients)} of clients, {state.keys.forward_keys} of forwards"
+    yield f"  keys          {len(state.keys.clients)} idempotency, {state.keys.forwarding_keys} forwarding"
     yield f"  graph         {header.nodes} nodes, {header.relationships} relationships"
     yield f"  next ids      node {header.next_node}, relationship {header.next_relationship}"
     yield f"  fingerprint   {header.fingerprint:032x}"
@@ -358,9 +358,9 @@ def verdict_lines(verdict: Verdict) -> Iterator[str]:
         )
     for file in verdict.unfinished:
         yield f"{file.relative_to(verdict.directory)}: incomplete; the next start removes it"
-    for damage in verdict.damages:
-        yield f"DAMAGED {damage}"
-    if not verdict.damages:
+    for corruption in verdict.corruptions:
+        yield f"CORRUPT {corruption}"
+    if not verdict.corruptions:
         yield "no problems found"
 
 

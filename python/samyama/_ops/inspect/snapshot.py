@@ -17,8 +17,8 @@ from typing import BinaryIO, Self
 import msgspec
 
 from samyama._ops.inspect.checksum import crc32c
+from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.cursor import Cursor
-from samyama._ops.inspect.damage import Damage
 from samyama._ops.inspect.effects import (
     CreateConstraint,
     CreateIndex,
@@ -42,14 +42,14 @@ __all__ = [
     "GraphHeader",
     "Range",
     "Snapshot",
-    "SnapshotHead",
+    "SnapshotHeader",
     "SnapshotState",
     "open_snapshot",
     "snapshot_files",
 ]
 
 _NAME = re.compile(r"snap-[0-9a-f]{16}-[0-9a-f]{16}")
-HEAD_BYTES_MAX, EPOCHS_MAX, SECTION_BYTES_MAX = 1 << 20, 64, 1 << 30
+HEADER_BYTES_MAX, EPOCHS_MAX, SECTION_BYTES_MAX = 1 << 20, 64, 1 << 30
 STATE_VERSION, PART_BYTES_MAX = 4, 768 * 1024
 IDS_MAX = 1 << 52
 HEADER, TOKENS, NODES, RELATIONSHIPS, SCHEMA, END = range(1, 7)
@@ -57,7 +57,7 @@ HEADER, TOKENS, NODES, RELATIONSHIPS, SCHEMA, END = range(1, 7)
 Progress = Callable[[int, int], None]
 
 
-class SnapshotHead(msgspec.Struct, frozen=True):
+class SnapshotHeader(msgspec.Struct, frozen=True):
     """The cluster and the log position that a snapshot belongs to."""
 
     cluster: bytes
@@ -114,14 +114,14 @@ class Content(msgspec.Struct, frozen=True):
 
 
 def snapshot_files(directory: Path) -> list[Path]:
-    """Return the complete snapshots in the directory ``snapshots/`` of a Raft group, the newest first."""
+    """Return the complete snapshots in the directory ``snapshots/`` of a Raft group, newest first."""
     if not directory.is_dir():
         return []
     return sorted((f for f in directory.iterdir() if _NAME.fullmatch(f.name)), reverse=True)
 
 
 def open_snapshot(file: Path) -> Snapshot:
-    """Open a snapshot and read everything before the graph. Raises: Damage."""
+    """Open a snapshot and read everything before the graph. Raises: Corruption."""
     return Snapshot(Path(file))
 
 
@@ -134,21 +134,21 @@ class _Section:
 
 def _read_id(cursor: Cursor, previous: int) -> int:
     if (id := previous + 1 + cursor.uint()) >= IDS_MAX:
-        raise cursor.damage(f"the id {id} is too large")
+        raise cursor.corruption(f"the id {id} is too large")
     return id
 
 
 def _read_relationship(cursor: Cursor, id: int, nodes: array[int]) -> CreateRelationship:
     start, end, type = cursor.uint(), cursor.uint(), cursor.uint()
     if max(start, end) >= len(nodes):
-        raise cursor.damage(f"no node at position {max(start, end)}")
+        raise cursor.corruption(f"no node at position {max(start, end)}")
     return CreateRelationship(id, nodes[start], nodes[end], type, read_properties(cursor))
 
 
 class GraphFile:
     """An open file with a graph, which can be read only once, with :meth:`items`, :meth:`scan` or :meth:`load`.
 
-    Raises: Damage: the graph's header cannot be read.
+    Raises: Corruption: the graph's header cannot be read.
     """
 
     def __init__(self, file: Path) -> None:
@@ -175,7 +175,7 @@ class GraphFile:
         offset = self._stream.tell()
         chunk = self._stream.read(count)
         if len(chunk) < count:
-            raise Damage(self.file, offset + len(chunk), f"the file ends in {what}")
+            raise Corruption(self.file, offset + len(chunk), f"the file ends in {what}")
         return offset, chunk
 
     def _cursor(self, count: int, what: str) -> Cursor:
@@ -185,12 +185,14 @@ class GraphFile:
     def _read_graph_header(self) -> GraphHeader:
         offset, start = self._take(10, "the graph's magic")
         if start[:8] != b"SAMYGRPH":
-            raise Damage(self.file, offset, "bad magic number for a graph")
+            raise Corruption(self.file, offset, "bad magic number for a graph")
         if (version := int.from_bytes(start[8:], "little")) != 3:
-            raise Damage(self.file, offset + 8, f"unsupported graph version {version} (expected 3)")
+            raise Corruption(
+                self.file, offset + 8, f"unsupported graph version {version} (expected 3)"
+            )
         section = self._read_section()
         if section.kind != HEADER:
-            raise Damage(self.file, section.offset, "the graph's header is missing")
+            raise Corruption(self.file, section.offset, "the graph's header is missing")
         cursor = Cursor(section.data, self.file, section.offset)
         fingerprint = int.from_bytes(cursor.take(16), "little")
         return GraphHeader(fingerprint, *struct.unpack("<4QI2Q", cursor.take(52)))
@@ -199,14 +201,14 @@ class GraphFile:
         cursor = self._cursor(9, "a section header")
         kind, length, crc = cursor.u8(), cursor.u32(), cursor.u32()
         if length > SECTION_BYTES_MAX:
-            raise Damage(self.file, cursor.offset - 9, f"a section of {length} bytes")
+            raise Corruption(self.file, cursor.offset - 9, f"a section of {length} bytes")
         offset, data = self._take(length, "a section")
         if crc32c(data, crc32c(bytes([kind]))) != crc:
-            raise Damage(self.file, offset, f"checksum mismatch in a section of kind {kind}")
+            raise Corruption(self.file, offset, f"checksum mismatch in a section of kind {kind}")
         return _Section(kind, offset, data)
 
     def items(self, progress: Progress | None = None) -> Iterator[Effect]:
-        """Yield the graph as the effects that would create it. Raises: Damage."""
+        """Yield the graph as the effects that would create it. Raises: Corruption."""
         tokens, nodes, relationship = [0, 0, 0], array("Q"), -1
         while (section := self._read_section()).kind != END:
             cursor = Cursor(section.data, self.file, section.offset)
@@ -229,16 +231,16 @@ class GraphFile:
                         elif cursor.flag():
                             yield CreateIndex(read_index(cursor))
                         else:
-                            raise cursor.damage("neither an index nor a constraint")
+                            raise cursor.corruption("neither an index nor a constraint")
                     case _:
-                        raise cursor.damage(f"unknown section kind {section.kind}")
+                        raise cursor.corruption(f"unknown section kind {section.kind}")
             if progress is not None:
                 progress(self._stream.tell(), self.bytes)
 
     def scan(self, progress: Progress | None = None) -> Content:
         """Count everything and recompute the fingerprint, without keeping the graph in memory.
 
-        Raises: Damage: the file is corrupt, or counts or fingerprint differ from those in the header.
+        Raises: Corruption: the file is corrupt, or counts or fingerprint differ from those in the header.
         """
         nodes = relationships = fingerprint = 0
         # Collects tokens, indexes and constraints, of which there are few.
@@ -266,13 +268,13 @@ class GraphFile:
         return content
 
     def load(self, progress: Progress | None = None) -> Graph:
-        """Read the whole graph into memory. Raises: Damage."""
+        """Read the whole graph into memory. Raises: Corruption."""
         graph = Graph(next_node=self.header.next_node)
         for item in self.items(progress):
             try:
                 graph.apply(item)
             except Inconsistent as problem:
-                raise Damage(self.file, self._stream.tell(), str(problem)) from None
+                raise Corruption(self.file, self._stream.tell(), str(problem)) from None
         graph.transaction_number = self.header.transaction_number
         self._compare(len(graph.nodes), len(graph.relationships), graph.fingerprint)
         return graph
@@ -280,14 +282,14 @@ class GraphFile:
     def _compare(self, nodes: int, relationships: int, fingerprint: int) -> None:
         header, offset = self.header, self._stream.tell()
         if (nodes, relationships) != (header.nodes, header.relationships):
-            raise Damage(
+            raise Corruption(
                 self.file,
                 offset,
                 f"{nodes} nodes and {relationships} relationships, but the header says "
                 f"{header.nodes} and {header.relationships}",
             )
         if fingerprint != header.fingerprint:
-            raise Damage(
+            raise Corruption(
                 self.file,
                 offset,
                 f"the content has fingerprint {fingerprint:032x}, but the header says "
@@ -299,7 +301,7 @@ class Snapshot(GraphFile):
     """An open snapshot, which has a header and a state before its graph."""
 
     def _read_prefix(self) -> None:
-        self.head = self._read_head()
+        self.file_header = self._read_file_header()
         self.state = self._read_state()
 
     def _read_block(self, what: str, bytes_max: int) -> Cursor:
@@ -307,19 +309,19 @@ class Snapshot(GraphFile):
         start = self._cursor(8, what)
         length, crc = start.u32(), start.u32()
         if length > bytes_max:
-            raise Damage(self.file, start.offset - 8, f"{length} bytes are declared for {what}")
+            raise Corruption(self.file, start.offset - 8, f"{length} bytes are declared for {what}")
         offset, content = self._take(length, what)
         if crc32c(content) != crc:
-            raise Damage(self.file, offset, f"checksum mismatch in {what}")
+            raise Corruption(self.file, offset, f"checksum mismatch in {what}")
         return Cursor(content, self.file, offset)
 
-    def _read_head(self) -> SnapshotHead:
-        if self._cursor(8, "its head").take(8) != b"SAMYSNAP":
-            raise Damage(self.file, 0, "bad magic number for a snapshot")
-        cursor = self._read_block("its head", HEAD_BYTES_MAX)
+    def _read_file_header(self) -> SnapshotHeader:
+        if self._cursor(8, "the header").take(8) != b"SAMYSNAP":
+            raise Corruption(self.file, 0, "bad magic number for a snapshot")
+        cursor = self._read_block("the header", HEADER_BYTES_MAX)
         offset = cursor.offset
         if (version := cursor.u8()) != 2:
-            raise Damage(self.file, offset, f"format version {version}; this program reads 2")
+            raise Corruption(self.file, offset, f"format version {version}; this program reads 2")
         cluster, last, membership_id = (
             cursor.take(16),
             read_optional_id(cursor),
@@ -331,21 +333,23 @@ class Snapshot(GraphFile):
         ids_max = cursor.u64()
         index, term = (last.index, last.leader.term) if last else (0, 0)
         if self.file.name != (name := f"snap-{index:016x}-{term:016x}"):
-            raise Damage(self.file, offset, f"it was renamed: its header identifies it as {name}")
-        return SnapshotHead(cluster, last, membership_id, membership, ids_max)
+            raise Corruption(
+                self.file, offset, f"it was renamed: its header identifies it as {name}"
+            )
+        return SnapshotHeader(cluster, last, membership_id, membership, ids_max)
 
     def _read_state(self) -> SnapshotState:
         offset, fixed = self._take(5, "the state before the graph")
         if fixed[:4] != b"SMYC":
-            raise Damage(self.file, offset, "bad magic number for the state")
+            raise Corruption(self.file, offset, "bad magic number for the state")
         if fixed[4] != STATE_VERSION:
             what = f"unsupported state version {fixed[4]} (expected {STATE_VERSION})"
-            raise Damage(self.file, offset + 4, what)
-        cursor = self._read_block("the state before the graph", HEAD_BYTES_MAX)
+            raise Corruption(self.file, offset + 4, what)
+        cursor = self._read_block("the state before the graph", HEADER_BYTES_MAX)
         applied = cursor.u64() if cursor.flag() else None
         leader = Leader(cursor.u64(), cursor.u64()) if cursor.flag() else None
         if (count := cursor.u32()) > EPOCHS_MAX:
-            raise cursor.damage(f"{count} epochs")
+            raise cursor.corruption(f"{count} epochs")
         ranges = tuple(
             Range(Leader(cursor.u64(), cursor.u64()), *(cursor.u64() for _ in range(4)))
             for _ in range(count)
@@ -355,13 +359,13 @@ class Snapshot(GraphFile):
         return SnapshotState(applied, leader, ranges, parts, keys, self._read_history())
 
     def _read_history(self) -> range:
-        head = self._read_block("the history header", HEAD_BYTES_MAX)
-        base = last = head.u64()
-        head.take(8 + 16 + 8)
-        for _ in range(head.u64()):
+        file_header = self._read_block("the history header", HEADER_BYTES_MAX)
+        base = last = file_header.u64()
+        file_header.take(8 + 16 + 8)
+        for _ in range(file_header.u64()):
             segment = self._read_block("a history segment", self.bytes)
             if segment.u64() != last:
-                raise segment.damage("the history has a gap")
+                raise segment.corruption("the history has a gap")
             segment.take(8 + 16)
             last = segment.u64()
         return range(base + 1, last + 1)
@@ -370,6 +374,6 @@ class Snapshot(GraphFile):
         epoch = Epoch(Leader(cursor.u64(), cursor.u64()), cursor.u64())
         header = Header(epoch, cursor.u64(), cursor.u32(), cursor.flag(), cursor.u32())
         if not 0 < (count := cursor.u32()) < header.parts:
-            raise cursor.damage(f"{count} of {header.parts} parts of an incomplete entry")
+            raise cursor.corruption(f"{count} of {header.parts} parts of an incomplete entry")
         blocks = (self._read_block("a part", PART_BYTES_MAX + 4) for _ in range(count))
         return Parts(header, tuple(block.take(block.u32()) for block in blocks))

@@ -1,4 +1,4 @@
-"""Reads property values: as Python's own types where there are any, else as structures with the fields on disk.
+"""Reads property values: as native Python types where possible, otherwise as structs of the on-disk fields.
 
 ``docs/format/effects.md`` describes the format.
 """
@@ -101,9 +101,9 @@ class Vector(_Fields, frozen=True):
 
 
 def read_value(cursor: Cursor, depth: int = 0) -> Value:
-    """Read one value. Raises: Damage."""
+    """Read one value. Raises: Corruption."""
     if depth > DEPTH_MAX:
-        raise cursor.damage(f"a value nested more than {DEPTH_MAX} deep")
+        raise cursor.corruption(f"a value nested more than {DEPTH_MAX} deep")
     tag = cursor.u8()
     if tag == 5:
         return cursor.text()
@@ -148,7 +148,7 @@ def read_value(cursor: Cursor, depth: int = 0) -> Value:
         case 18:
             srid, dimensions = cursor.uint(), cursor.u8()
             if dimensions not in (2, 3):
-                raise cursor.damage(f"a point of {dimensions} dimensions")
+                raise cursor.corruption(f"a point of {dimensions} dimensions")
             return Point(srid, tuple(cursor.f64() for _ in range(dimensions)))
         case 20:
             return [
@@ -158,13 +158,13 @@ def read_value(cursor: Cursor, depth: int = 0) -> Value:
             return Vector(cursor.u8(), cursor.take(cursor.count()))
         case 22:
             return UUID(bytes=cursor.take(16))
-    raise cursor.damage(f"unknown value tag {tag}")
+    raise cursor.corruption(f"unknown value tag {tag}")
 
 
 def _read_date_time(cursor: Cursor) -> DateTime:
     seconds, nanoseconds, zone = cursor.int_(), cursor.uint(), cursor.u8()
     if zone not in (0, 1):
-        raise cursor.damage(f"unknown zone tag {zone}")
+        raise cursor.corruption(f"unknown zone tag {zone}")
     name = cursor.text() if zone else None
     return DateTime(seconds, nanoseconds, cursor.int_(), name)
 

@@ -1,4 +1,4 @@
-"""Decides what each database of a corrupt directory keeps, and builds the new directory."""
+"""Determines what is recoverable for each database in a corrupt directory, and builds the new directory."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from samyama._base.directory import create_private, make_private_directory, sync
 from samyama._client.database import Database
 from samyama._engine.admin.cluster import DatabaseNode
 from samyama._ops.inspect import (
-    Damage,
+    Corruption,
     Entry,
     EntryKind,
     Graph,
@@ -26,7 +26,7 @@ from samyama._ops.inspect import (
     Leader,
     LogId,
     Replay,
-    SnapshotHead,
+    SnapshotHeader,
     open_snapshot,
     read_identity,
     read_log,
@@ -44,7 +44,7 @@ __all__ = ["Salvage", "SalvagedDatabase", "salvage"]
 
 
 class SalvagedDatabase(msgspec.Struct, frozen=True, kw_only=True):
-    """What one database keeps and loses. Indexes are log indexes."""
+    """The recovered and lost entries of one database. Indexes are log indexes."""
 
     #: None if both its name and its data are lost.
     name: str | None
@@ -52,13 +52,13 @@ class SalvagedDatabase(msgspec.Struct, frozen=True, kw_only=True):
     #: Whether it was given a new name because ``system`` did not list it.
     is_renamed: bool = False
     is_stopped: bool = False
-    #: The last entry kept, or None if nothing was recovered.
-    kept_index: int | None
+    #: The last entry recovered, or None if nothing was recovered.
+    recovered_index: int | None
     #: The number of later entries that it is known to have had.
     lost_entries: int
     #: Whether it may have had even more, in a part of the log that cannot be read.
     may_lose_more: bool
-    #: The number of kept entries that are not known to be committed. Their clients may not have received an
+    #: The number of recovered entries that are not known to be committed. Their clients may not have received an
     #: acknowledgement.
     unconfirmed_entries: int = 0
 
@@ -67,9 +67,9 @@ class Salvage(msgspec.Struct, frozen=True, kw_only=True):
     """The result of :func:`salvage`."""
 
     #: The corruption found. For the log, only the first occurrence is reported.
-    damages: list[str]
+    corruptions: list[str]
     databases: list[SalvagedDatabase]
-    #: The id with which the new directory has to be started.
+    #: The id with which the new directory must be started.
     node: int
     #: Whether the new directory is a cluster of its own, with a new cluster id.
     is_new_cluster: bool
@@ -81,14 +81,14 @@ class _RecoveredGroup:
 
     records: GroupRecords
     snapshot: Path | None
-    head: SnapshotHead | None
+    file_header: SnapshotHeader | None
     entries: list[Entry]
     #: The highest index that the group is known to have had, or -1.
     index_max: int
 
     @property
     def base(self) -> LogId | None:
-        return None if self.head is None else self.head.last
+        return None if self.file_header is None else self.file_header.last
 
     @property
     def last(self) -> LogId | None:
@@ -115,27 +115,31 @@ def salvage(
 
     Raises:
         Rejected: see its message.
-        Damage: the identity is corrupt, or the entries that were saved do not fit the snapshot.
+        Corruption: the identity is corrupt, or the entries that were saved do not fit the snapshot.
         OSError: a file cannot be read or written.
     """
     _check(source, target)
-    note: Progress = progress or (lambda *_: None)
-    with _not_in_use(source):
+    report_progress: Progress = progress or (lambda *_: None)
+    with _lock_directory(source):
         identity = read_identity(source)
-        damage = read_log(source / "log", owner=identity.owner).damage
-        damages = [] if damage is None else [str(damage)]
-        scanned = scan_log(source / "log", identity.owner, damage is not None, partial(note, "log"))
+        corruption = read_log(source / "log", owner=identity.owner).corruption
+        corruptions = [] if corruption is None else [str(corruption)]
+        scanned = scan_log(
+            source / "log", identity.owner, corruption is not None, partial(report_progress, "log")
+        )
         groups = {SYSTEM, *scanned, *(int(path.name) for path in source.glob("groups/[0-9]*"))}
-        kept = {}
+        recovered_groups = {}
         for group in sorted(groups):
-            records = scanned.get(group, GroupRecords(is_last_certain=damage is None))
-            kept[group] = _keep(snapshots_of(source, group), records, identity, damages, note)
+            records = scanned.get(group, GroupRecords(is_last_certain=corruption is None))
+            recovered_groups[group] = _recover_group(
+                snapshots_of(source, group), records, identity, corruptions, report_progress
+            )
         try:
             read_replicas(source)
-        except Damage as replicas:
-            damages.append(str(replicas))
-        # No single sign is enough: the log may be unreadable, and a member need not have the file PEERS.
-        has_peers = any(member.id != identity.node for member in _members(kept))
+        except Corruption as replicas:
+            corruptions.append(str(replicas))
+        # No single indicator is enough: the log may be unreadable, and a member need not have the file PEERS.
+        has_peers = any(member.id != identity.node for member in _members(recovered_groups))
         is_member = has_peers or not identity.initial_member or (source / "PEERS").exists()
         if is_member and not standalone:
             raise Rejected(
@@ -143,16 +147,16 @@ def salvage(
                 "other members have the data, use `samyama cluster replace`. Otherwise, --standalone turns this "
                 "directory into a new single-node cluster, which you can back up"
             )
-        if not damages and not is_member:
-            raise Rejected(f"{source}: no required file is damaged; start the node on it")
-        if all(recovered.last is None for recovered in kept.values()):
+        if not corruptions and not is_member:
+            raise Rejected(f"{source}: no required file is corrupt; start the node on it")
+        if all(recovered.last is None for recovered in recovered_groups.values()):
             raise Rejected(f"{source}: no database is recoverable; restore a backup")
-        databases, last_group = _repair(kept, source, identity.node, is_member)
+        databases, last_group = _repair(recovered_groups, source, identity.node, is_member)
         if is_member:
             identity = Identity(secrets.token_bytes(16), identity.node, identity.incarnation, True)
-        _build(target, identity, kept, last_group)
+        _build(target, identity, recovered_groups, last_group)
     return Salvage(
-        damages=damages, databases=databases, node=identity.node, is_new_cluster=is_member
+        corruptions=corruptions, databases=databases, node=identity.node, is_new_cluster=is_member
     )
 
 
@@ -164,7 +168,7 @@ def _check(source: Path, target: Path) -> None:
 
 
 @contextmanager
-def _not_in_use(source: Path) -> Iterator[None]:
+def _lock_directory(source: Path) -> Iterator[None]:
     """Keep nodes from starting on the directory. Raises: Rejected."""
     if not (source / "LOCK").exists():
         yield
@@ -179,55 +183,59 @@ def _not_in_use(source: Path) -> Iterator[None]:
         yield
 
 
-def _keep(
-    snapshots: Path, records: GroupRecords, identity: Identity, damages: list[str], note: Progress
+def _recover_group(
+    snapshots: Path,
+    records: GroupRecords,
+    identity: Identity,
+    corruptions: list[str],
+    report_progress: Progress,
 ) -> _RecoveredGroup:
-    """Find what a group keeps, and add what is wrong with its snapshots to ``damages``."""
+    """Recover a group, appending any snapshot errors to ``corruptions``."""
     files = snapshot_files(snapshots)
     index_max = max([records.index_max, *(int(file.name.split("-")[1], 16) for file in files)])
     recovered = _RecoveredGroup(records, None, None, [], index_max)
     for file in files:
         try:
             with open_snapshot(file) as snapshot:
-                if snapshot.head.cluster != identity.cluster:
-                    raise Damage(file, 17, "it belongs to another cluster")
-                snapshot.scan(partial(note, file.name))
-                recovered.snapshot, recovered.head = file, snapshot.head
+                if snapshot.file_header.cluster != identity.cluster:
+                    raise Corruption(file, 17, "it belongs to another cluster")
+                snapshot.scan(partial(report_progress, file.name))
+                recovered.snapshot, recovered.file_header = file, snapshot.file_header
             break
-        except Damage as damage:
-            damages.append(str(damage))
+        except Corruption as corruption:
+            corruptions.append(str(corruption))
     recovered.entries = records.entries_after(recovered.base)
     if (
-        not damages
+        not corruptions
         and records.is_last_certain
         and (-1 if recovered.last is None else recovered.last.index) < index_max
     ):
-        damages.append(f"{snapshots}: no snapshot covers the entries that the log has purged")
+        corruptions.append(f"{snapshots}: no snapshot covers the entries that the log has purged")
     return recovered
 
 
 def _repair(
-    kept: dict[int, _RecoveredGroup], source: Path, node: int, is_member: bool
+    recovered_groups: dict[int, _RecoveredGroup], source: Path, node: int, is_member: bool
 ) -> tuple[list[SalvagedDatabase], int]:
     """Append the entries that let the node open the recovered data. Return the report and the highest group id ever
     used.
     """
-    sole_voter = _sole_voter(kept, node)
-    system = kept[SYSTEM]
+    sole_voter = _sole_voter(recovered_groups, node)
+    system = recovered_groups[SYSTEM]
     graph = _graph(system, source)
     if is_system_lost := not graph.labelled("Cluster"):
-        kept[SYSTEM] = _RecoveredGroup(system.records, None, None, [], system.index_max)
+        recovered_groups[SYSTEM] = _RecoveredGroup(system.records, None, None, [], system.index_max)
         system = _RecoveredGroup(system.records, None, None, _initial_entries(), -1)
         graph = _graph(system, source)
-    databases = list(_report(kept, graph))
-    kept[SYSTEM] = system
-    for group, recovered in kept.items():
+    databases = list(_report(recovered_groups, graph))
+    recovered_groups[SYSTEM] = system
+    for group, recovered in recovered_groups.items():
         if recovered.last is not None and (is_member or (is_system_lost and group == SYSTEM)):
             recovered.entries.append(
                 Entry(recovered.next_id(node), EntryKind.membership, sole_voter)
             )
     (cluster,) = graph.labelled("Cluster").values()
-    last_group = max(cluster["lastGroup"], *kept)
+    last_group = max(cluster["lastGroup"], *recovered_groups)
     unlisted = [
         DatabaseNode(db.name, db.group, primaries=[node], initial_members=[])
         for db in databases
@@ -248,21 +256,27 @@ def _initial_entries() -> list[Entry]:
         return read_log(Path(directory, "log")).groups[SYSTEM].entries
 
 
-def _graph(kept: _RecoveredGroup, source: Path) -> Graph:
-    replay = Replay(Graph(), None) if kept.snapshot is None else Replay.of_snapshot(kept.snapshot)
-    for entry in kept.entries:
+def _graph(recovered_groups: _RecoveredGroup, source: Path) -> Graph:
+    replay = (
+        Replay(Graph(), None)
+        if recovered_groups.snapshot is None
+        else Replay.from_snapshot(recovered_groups.snapshot)
+    )
+    for entry in recovered_groups.entries:
         replay.apply(entry, source / "log")
     return replay.graph
 
 
-def _report(kept: dict[int, _RecoveredGroup], system: Graph) -> Iterator[SalvagedDatabase]:
+def _report(
+    recovered_groups: dict[int, _RecoveredGroup], system: Graph
+) -> Iterator[SalvagedDatabase]:
     names = {group: name for name, group in groups_in(system).items()}
     listed = {
         properties["name"]: properties
         for properties in (system.labelled("Database") | system.labelled("Alias")).values()
     }
-    for group in sorted({*kept, *names}):
-        recovered = kept.get(group, _RecoveredGroup(GroupRecords(), None, None, [], -1))
+    for group in sorted({*recovered_groups, *names}):
+        recovered = recovered_groups.get(group, _RecoveredGroup(GroupRecords(), None, None, [], -1))
         name, last = names.get(group), None if recovered.last is None else recovered.last.index
         if name is None and recovered.index_max < 0:
             continue  # It was dropped.
@@ -276,28 +290,28 @@ def _report(kept: dict[int, _RecoveredGroup], system: Graph) -> Iterator[Salvage
             group=group,
             is_renamed=is_renamed,
             is_stopped=listed.get(name, {}).get("stopped", False),
-            kept_index=last,
+            recovered_index=last,
             lost_entries=max(0, recovered.index_max - (-1 if last is None else last)),
             may_lose_more=not recovered.records.is_last_certain,
             unconfirmed_entries=sum(entry.id.index > committed for entry in recovered.entries),
         )
 
 
-def _members(kept: dict[int, _RecoveredGroup]) -> list[Member]:
-    """Return the members in all memberships that are kept."""
+def _members(recovered_groups: dict[int, _RecoveredGroup]) -> list[Member]:
+    """Return the members of all recovered memberships."""
     known = []
     # `system` has the newest addresses, so it comes last.
-    for _, recovered in sorted(kept.items(), reverse=True):
-        known += [] if recovered.head is None else [recovered.head.membership]
+    for _, recovered in sorted(recovered_groups.items(), reverse=True):
+        known += [] if recovered.file_header is None else [recovered.file_header.membership]
         known += [
             read_membership(e.payload) for e in recovered.entries if e.kind is EntryKind.membership
         ]
     return [member for membership in known for member in membership.members]
 
 
-def _sole_voter(kept: dict[int, _RecoveredGroup], node: int) -> bytes:
+def _sole_voter(recovered_groups: dict[int, _RecoveredGroup], node: int) -> bytes:
     """Encode a membership of this node alone, with its last known addresses."""
-    matches = [member for member in _members(kept) if member.id == node]
+    matches = [member for member in _members(recovered_groups) if member.id == node]
     addresses = (matches[-1].peer, matches[-1].bolt, matches[-1].http) if matches else ("", "", "")
     return _core.encode_sole_voter(node, *addresses)
 

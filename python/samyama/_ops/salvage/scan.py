@@ -8,29 +8,29 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from samyama._ops.inspect import Damage, Entry, Kind, LogId, Record, Vote, crc32c
+from samyama._ops.inspect import Corruption, Entry, Kind, LogId, Record, Vote, crc32c
 from samyama._ops.inspect.log import HEADER_BYTES, read_header, segment_files
 from samyama._ops.inspect.records import (
     ALIGN_BYTES,
     SYSTEM,
     Checkpoint,
     State,
-    read_head,
     read_record,
+    read_record_header,
 )
 
 __all__ = ["GroupRecords", "scan_log"]
 
 #: Bytes 12 to 15 of a record header: its kind, the version, the mask, and zero.
-_HEAD = re.compile(rb"(?=[\x01-\x08]\x01.\x00)", re.DOTALL)
-_HEAD_PATTERN_OFFSET = 12
+_HEADER_PATTERN = re.compile(rb"(?=[\x01-\x08]\x01.\x00)", re.DOTALL)
+_HEADER_PATTERN_OFFSET = 12
 
 
 @dataclass(slots=True)
 class GroupRecords:
-    """What the readable records say about one Raft group."""
+    """The state of one Raft group, reconstructed from the readable records."""
 
-    #: Each entry by the id of the one before it, or by None if the log began with it. Purged entries are included.
+    #: Entries keyed by their predecessor's id, or None for the first in the log. Purged entries are included.
     following: dict[LogId | None, Entry] = field(default_factory=dict)
     #: The last entry according to the records read so far.
     last: LogId | None = None
@@ -92,20 +92,20 @@ class GroupRecords:
 
 
 def scan_log(
-    directory: Path, owner: bytes, is_damaged: bool, progress: Callable[[int, int], None]
+    directory: Path, owner: bytes, is_corrupt: bool, progress: Callable[[int, int], None]
 ) -> dict[int, GroupRecords]:
-    """Read the directory ``log/``, and return what it says about each group.
+    """Read the directory ``log/``, and return each group's records.
 
     Args:
-        owner: The cluster id and the node id, with which the checksums begin.
-        is_damaged: Whether an unreadable end of the log may have been acknowledged.
+        owner: The cluster id and the node id, which seed the checksums.
+        is_corrupt: Whether an unreadable end of the log may have been acknowledged.
         progress: Called with the number of segments read so far, and the total.
     """
     scan, files = _Scan(owner), segment_files(directory)
     for done, (number, file) in enumerate(files, 1):
         scan.read_segment(file, number)
         progress(done, len(files))
-    if is_damaged and not scan.is_end_readable:
+    if is_corrupt and not scan.is_end_readable:
         scan.skip_records()
     return scan.groups
 
@@ -116,7 +116,7 @@ class _Scan:
     groups: dict[int, GroupRecords] = field(default_factory=lambda: {SYSTEM: GroupRecords()})
     is_end_readable: bool = True
     #: The expected sequence number of the next record.
-    due: int = 0
+    next_sequence: int = 0
 
     def skip_records(self) -> None:
         for group in self.groups.values():
@@ -124,24 +124,24 @@ class _Scan:
 
     def read_segment(self, file: Path, number: int) -> None:
         data, end, is_intact, seen = file.read_bytes(), 0, True, {SYSTEM}
-        if number != self.due:
+        if number != self.next_sequence:
             self.skip_records()
-        self.due, is_sealed = number, False
+        self.next_sequence, is_sealed = number, False
         # The records can be read without the header.
-        with suppress(Damage):
+        with suppress(Corruption):
             self.groups[SYSTEM].record_state(read_header(file, number, data, self.owner).began_with)
             end = HEADER_BYTES
         for record in _records(data, crc32c(self.owner + number.to_bytes(8, "little")), number):
-            if record.sequence < self.due:
+            if record.sequence < self.next_sequence:
                 continue
-            if record.sequence > self.due:
+            if record.sequence > self.next_sequence:
                 self.skip_records()
                 is_intact = False
-            self.due, end = record.sequence + 1, record.offset + record.extent
+            self.next_sequence, end = record.sequence + 1, record.offset + record.extent
             is_sealed = record.kind is Kind.seal
             # A segment begins with the state of every group that exists.
             is_new = is_intact and record.group not in seen and record.kind is not Kind.state
-            if is_new or record.kind is Kind.forget:
+            if is_new or record.kind is Kind.drop_group:
                 self.groups[record.group] = GroupRecords()
             seen.add(record.group)
             self.groups.setdefault(record.group, GroupRecords(is_last_certain=False)).apply(record)
@@ -156,9 +156,9 @@ class _Scan:
 def _records(data: bytes, seed: int, segment: int) -> Iterator[Record]:
     """Yield the records of a segment that have valid checksums."""
     at = HEADER_BYTES
-    while (found := _HEAD.search(data, at + _HEAD_PATTERN_OFFSET)) is not None:
-        at = found.start() - _HEAD_PATTERN_OFFSET
-        head = None if at % ALIGN_BYTES else read_head(data, at, seed)
-        if head is not None and (record := read_record(data, at, head, seed, "", segment)):
+    while (found := _HEADER_PATTERN.search(data, at + _HEADER_PATTERN_OFFSET)) is not None:
+        at = found.start() - _HEADER_PATTERN_OFFSET
+        header = None if at % ALIGN_BYTES else read_record_header(data, at, seed)
+        if header is not None and (record := read_record(data, at, header, seed, "", segment)):
             yield record
-        at += 1 if head is None else head.extent
+        at += 1 if header is None else header.extent

@@ -29,7 +29,7 @@ from samyama._transfer.archive.layout import SYSTEM, Database, Progress, Snapsho
 from samyama._transfer.archive.sources import Report, Source, request_report
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.download import Download, download_catalog
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 from samyama.errors import (
     AuthError,
     Rejected,
@@ -137,7 +137,7 @@ class Archiver:
 
     @property
     def status(self) -> dict[Database, Progress]:
-        """What ``STATUS`` says about the databases that exist."""
+        """The ``STATUS`` entries of the existing databases."""
         return {
             database: progress
             for database, progress in self._status_of_store.items()
@@ -284,7 +284,7 @@ class Archiver:
                 candidates.append(database)
         if self._snapshot is not None:
             return
-        # One database that fails, or always needs one, must not keep the others waiting.
+        # A database that keeps failing, or always needs a snapshot, must not starve the others.
         for database in sorted(candidates, key=lambda database: self._done_at.get(database, 0)):
             pause_s = SNAPSHOT_PAUSE_ROUNDS * self._policy.interval_s
             # A diverged database needs an operator, and each attempt downloads all of it.
@@ -317,7 +317,7 @@ class Archiver:
                 lambda _: None,
                 end and end[0],
             )
-            # Later rounds try again, so that this database does not keep the others waiting.
+            # Retry in a later round, so that this database does not block the others.
             download.run(self._members, retries=False)
             if (
                 time_us := stopped_us if download.commit_us is None else download.commit_us
@@ -327,7 +327,7 @@ class Archiver:
                 file = SnapshotFile(
                     graph.header.transaction_number,
                     time_us,
-                    layout.check_of(graph.header.fingerprint),
+                    layout.short_fingerprint(graph.header.fingerprint),
                     download.commit_us is None,
                     graph.bytes,
                 )
@@ -343,7 +343,7 @@ class Archiver:
     def _list(self) -> None:
         """Reload the store's listing, which another archiver or an operator may have changed."""
         status: dict[Database, Progress] = {}
-        with suppress(FileNotFoundError, BackupDamaged):
+        with suppress(FileNotFoundError, CorruptBackup):
             status = layout.read_status(self._store)
         timelines = layout.list_timelines(self._store)
         for database in self._followers.keys() | timelines.keys():

@@ -7,7 +7,13 @@ import logging
 from contextlib import suppress
 from dataclasses import dataclass
 
-from samyama._transfer.archive.layout import Progress, RunFile, SnapshotFile, Timeline, check_of
+from samyama._transfer.archive.layout import (
+    Progress,
+    RunFile,
+    SnapshotFile,
+    Timeline,
+    short_fingerprint,
+)
 from samyama._transfer.archive.sources import Source, fetch_run
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.graphs import HistoryRun
@@ -47,8 +53,10 @@ def _mismatch(number: int) -> Diverged:
 
 
 def check_snapshot(end: tuple[int, int], number: int, fingerprint: int | None) -> None:
-    """Raise Diverged unless a snapshot at ``number`` continues the archive. ``fingerprint`` is its own at ``end``."""
-    if number < end[0] or (fingerprint is not None and check_of(fingerprint) != end[1]):
+    """Raise Diverged unless a snapshot at ``number`` continues the archive. ``fingerprint`` is its fingerprint at
+    ``end``.
+    """
+    if number < end[0] or (fingerprint is not None and short_fingerprint(fingerprint) != end[1]):
         raise _mismatch(end[0])
 
 
@@ -57,7 +65,7 @@ class Follower:
 
     def __init__(self, store: Store, timeline: Timeline, progress: Progress | None) -> None:
         self._store, self.timeline, self.progress = store, timeline, progress
-        #: The transaction after which the next run begins, and the check of the fingerprint after it, if known.
+        #: The transaction after which the next run begins, and its short fingerprint, if known.
         self._end: tuple[int, int | None] | None = None
         #: The newest runs, which are not merged yet.
         self._small: list[tuple[RunFile, bytes]] = []
@@ -89,7 +97,7 @@ class Follower:
         self._mark_complete(leader)
 
     def committed_end(self) -> tuple[int, int] | None:
-        """Return the last archived transaction that is certainly committed, with its check."""
+        """Return the last archived transaction that is certainly committed, with its short fingerprint."""
         if self._end is not None and self._end[1] is not None and self.timeline.newest_base():
             return self._end[0], self._end[1]
         return self._stored_end()
@@ -101,7 +109,7 @@ class Follower:
             return None if base is None else (base.number, base.check)
         content = self._store.read(run.name(self.timeline.database))
         with suppress(OSError):
-            return run.last, check_of(HistoryRun(content).last[2])
+            return run.last, short_fingerprint(HistoryRun(content).last[2])
         log.warning("%s is corrupt and will be rewritten", run.name(self.timeline.database))
         self._store.delete(run.name(self.timeline.database))
         self.timeline.runs.remove(run)
@@ -134,11 +142,11 @@ class Follower:
     def _store_run(self, run: HistoryRun, content: bytes) -> None:
         assert self._end is not None
         (base, _, before), (last, time_us, fingerprint) = run.base, run.last
-        if self._end not in ((base, None), (base, check_of(before))):
+        if self._end not in ((base, None), (base, short_fingerprint(before))):
             raise _mismatch(base)
         file = RunFile(base + 1, last, time_us, max(run.without_effects, default=0), len(content))
         self._add_run(file, content)
-        self._end = (last, check_of(fingerprint))
+        self._end = (last, short_fingerprint(fingerprint))
         if file.too_large or len(content) >= MERGED_BYTES_MAX // 2:
             self._small = []
             return
@@ -195,7 +203,7 @@ class Follower:
         return is_old or sum(run.size_bytes for run in later) > max(base.size_bytes, RUN_BYTES_MIN)
 
     def expire(self, before_us: int) -> None:
-        """Delete what no restore to ``before_us`` or later needs."""
+        """Delete objects that are not needed to restore to ``before_us`` or later."""
         for file in self.timeline.expired(before_us):
             self._delete(file)
 

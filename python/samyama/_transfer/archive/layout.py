@@ -12,7 +12,7 @@ import msgspec
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._transfer.archive.store import MARKER, Store
 from samyama._transfer.backup.cluster.directory import open_sealed, sealed
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 
 __all__ = [
@@ -24,12 +24,12 @@ __all__ = [
     "SnapshotFile",
     "Timeline",
     "check_marker",
-    "check_of",
+    "short_fingerprint",
     "claim",
     "list_timelines",
     "read_status",
     "time_of",
-    "time_text",
+    "format_time",
     "write_status",
 ]
 
@@ -42,7 +42,7 @@ _NAME = re.compile(
 )
 
 
-def check_of(fingerprint: int) -> int:
+def short_fingerprint(fingerprint: int) -> int:
     """Return the part of a fingerprint that the archiver uses to detect a rolled-back cluster."""
     return fingerprint & 0xFFFF_FFFF
 
@@ -51,10 +51,10 @@ def time_of(time_us: int) -> datetime:
     return EPOCH + timedelta(microseconds=min(time_us, 10**17))
 
 
-def time_text(time_us: int) -> str:
+def format_time(time_us: int) -> str:
     """Format microseconds since 1970 for ``--until``.
 
-    >>> time_text(1_798_552_920_000_001)
+    >>> format_time(1_798_552_920_000_001)
     '2026-12-29T14:02:00.000001Z'
     """
     return f"{time_of(time_us):%Y-%m-%dT%H:%M:%S.%f}Z"
@@ -87,7 +87,7 @@ class SnapshotFile(NamedTuple):
 
     number: int
     time_us: int
-    #: See :func:`check_of`.
+    #: See :func:`short_fingerprint`.
     check: int
     #: The copy of a stopped database may end with entries that are never committed, so the runs may not match it.
     is_stopped: bool
@@ -136,7 +136,7 @@ class Timeline:
         return number
 
     def expired(self, before_us: int) -> list[SnapshotFile | RunFile]:
-        """Return what no restore to ``before_us`` or later needs. Snapshots come first, so no gap arises."""
+        """Return the objects not needed to restore to ``before_us`` or later. Snapshots come first to avoid gaps."""
         bases = [
             snapshot.number
             for snapshot in self.snapshots
@@ -171,15 +171,15 @@ class _Marker(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def check_marker(store: Store) -> str:
-    """Return the id of the cluster to which an archive belongs. Raises: BackupDamaged, OSError."""
+    """Return the id of the cluster to which an archive belongs. Raises: CorruptBackup, OSError."""
     try:
         return open_sealed(store.read(MARKER), _Marker, FORMAT, f"{store}/{MARKER}").cluster
     except FileNotFoundError:
-        raise BackupDamaged(f"{store}/{MARKER} is missing, so this is not an archive") from None
+        raise CorruptBackup(f"{store}/{MARKER} is missing, so this is not an archive") from None
 
 
 def claim(store: Store, cluster: str) -> None:
-    """Make a store the archive of a cluster, if it is empty. Raises: Rejected, BackupDamaged, OSError."""
+    """Make a store the archive of a cluster, if it is empty. Raises: Rejected, CorruptBackup, OSError."""
     if MARKER not in (names := store.sizes()):
         if other := [name for name in names if not name.endswith(".part")]:
             raise Rejected(
@@ -207,7 +207,7 @@ class _Status(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def read_status(store: Store) -> dict[Database, Progress]:
-    """Raises: BackupDamaged, FileNotFoundError, OSError."""
+    """Raises: CorruptBackup, FileNotFoundError, OSError."""
     status = open_sealed(store.read(STATUS), _Status, STATUS_FORMAT, f"{store}/{STATUS}")
     return {Database.parse(name): progress for name, progress in status.databases.items()}
 

@@ -18,20 +18,20 @@ from samyama._transfer.archive.layout import (
     Database,
     Progress,
     Timeline,
+    format_time,
     time_of,
-    time_text,
 )
 from samyama._transfer.archive.replay import Replay, State, Until
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 
 __all__ = ["Archive", "Verification"]
 
 #: A database that lags ``system`` by more than this is reported as incomplete.
-BEHIND_US = 30_000_000
+LAG_US_MAX = 30_000_000
 
 
 @dataclass
@@ -41,15 +41,15 @@ class Verification:
     problems: list[str] = field(default_factory=list)
 
 
-def _listed(catalog: Catalog) -> dict[str, Database]:
+def _listed_databases(catalog: Catalog) -> dict[str, Database]:
     return {name: Database(name, entry.group or 0) for name, entry in catalog.standard.items()}
 
 
 class Archive:
     """A view of an archive as of construction. An archiver may continue to write to it.
 
-    The constructor and the methods raise BackupDamaged if something is missing or corrupt, Rejected if the archive
-    never had what is asked for, and OSError if the store fails.
+    The constructor and the methods raise CorruptBackup if something is missing or corrupt, Rejected if the archive does
+    not cover the request, and OSError if the store fails.
     """
 
     def __init__(self, store: Store, report: Callable[[str], None]) -> None:
@@ -65,8 +65,8 @@ class Archive:
             self.notes.append(
                 f"{store}/{layout.STATUS} is missing, so the end of the archive is not known"
             )
-        except BackupDamaged as damage:
-            self.notes.append(f"{damage}, so the end of the archive is not known")
+        except CorruptBackup as corruption:
+            self.notes.append(f"{corruption}, so the end of the archive is not known")
         self._timelines = {
             database: Timeline(database) for database in (SYSTEM, *self._status)
         } | layout.list_timelines(store)
@@ -75,7 +75,7 @@ class Archive:
         timeline = self._timelines.get(database, Timeline(database))
         return Replay(self._store, timeline, self._status.get(database), self._report)
 
-    def _named(self, name: str) -> Database:
+    def _find_database(self, name: str) -> Database:
         """Return the newest database with a name."""
         if not (found := [database for database in self._timelines if database.name == name]):
             names = sorted({database.name for database in self._timelines})
@@ -87,13 +87,13 @@ class Archive:
             )
         return max(found)
 
-    def _shortfall(self, database: Database) -> str | None:
+    def _describe_lag(self, database: Database) -> str | None:
         """Describe a database that is missing from the archive, or lags behind the rest of it."""
         system, progress = self._status.get(SYSTEM), self._status.get(database)
         if progress is None and not self._replay(database).timeline.snapshots:
             return f"`{database.name}` is listed in `system`, and was never archived"
-        if system and progress and progress.complete_us < system.complete_us - BEHIND_US:
-            return f"`{database.name}` is only known to be complete until {time_text(progress.complete_us)}"
+        if system and progress and progress.complete_us < system.complete_us - LAG_US_MAX:
+            return f"`{database.name}` is only known to be complete until {format_time(progress.complete_us)}"
         return None
 
     def _write(
@@ -106,7 +106,7 @@ class Archive:
         replay = self._replay(database)
         try:
             state = replay.state_at(until)
-        except (Rejected, BackupDamaged):
+        except (Rejected, CorruptBackup):
             # The runs cannot show that a database did not change while it was stopped. `system` can.
             copies = [
                 snapshot
@@ -116,7 +116,7 @@ class Archive:
             if (copy := next(filter(None, map(replay.load, copies)), None)) is None:
                 raise
             state = copy
-        self.notes += [f"Corrupt, but not needed: {problem}" for problem in replay.damaged.values()]
+        self.notes += [f"Corrupt, but not needed: {problem}" for problem in replay.corrupt.values()]
         create_private(path := graph_path(directory, database.name), may_exist=True).close()
         state.graph.write(path)
         return until.time_us or replay.known_until_us(state)
@@ -129,16 +129,16 @@ class Archive:
     def as_backup(self, directory: Path, until: Until, name: str | None) -> BackupDirectory:
         """Write a point-in-time backup into an empty directory: of all databases, or of the one with this name."""
         if name is not None and until.time_us is None:
-            return self._backup_of_one(directory, until, self._named(name))
+            return self._backup_database(directory, until, self._find_database(name))
         catalog, time_us = self._catalog(until, directory)
-        listed = _listed(catalog)
+        listed = _listed_databases(catalog)
         if name is not None and name not in listed:
             raise Rejected(
                 f"there was no database `{name}` at {until}; available: {', '.join(listed)}"
             )
         selected = [database for database in listed.values() if name in (None, database.name)]
         if until.time_us is None:
-            self.notes += filter(None, map(self._shortfall, selected))
+            self.notes += filter(None, map(self._describe_lag, selected))
         if name is None:
             # A database that lived only within the lag has no snapshot. The restore reports it as skipped.
             selected = [
@@ -163,19 +163,21 @@ class Archive:
                 with tempfile.TemporaryDirectory() as scratch:
                     last = self._last_listing(listed[name], Path(scratch))
                 backup.other_catalogs = [last] if last else []
-            except BackupDamaged as damage:
-                self.notes.append(f"Later DENYs on `{name}` are not known: {damage}")
+            except CorruptBackup as corruption:
+                self.notes.append(f"Later DENYs on `{name}` are not known: {corruption}")
         return backup
 
-    def _backup_of_one(self, directory: Path, until: Until, database: Database) -> BackupDirectory:
+    def _backup_database(
+        self, directory: Path, until: Until, database: Database
+    ) -> BackupDirectory:
         if database == SYSTEM:
             raise Rejected("`system` can only be restored with the whole cluster")
         time_us = self._write(database, until, directory)
         if until == Until() and self._listing(database, [until], directory):
-            self.notes += filter(None, [self._shortfall(database)])
+            self.notes += filter(None, [self._describe_lag(database)])
         target_catalog = None
         # A gap in `system` at that time must not prevent the restore of another database.
-        with suppress(BackupDamaged):
+        with suppress(CorruptBackup):
             target_catalog = self._listing(database, [Until(time_us=time_us + 1)], directory)
         if not self._last_listing(database, directory):
             raise Rejected(
@@ -192,7 +194,7 @@ class Archive:
         for target in targets:
             with suppress(Rejected):
                 catalog, _ = self._catalog(target, directory)
-                if database in _listed(catalog).values():
+                if database in _listed_databases(catalog).values():
                     return catalog
         return None
 
@@ -218,7 +220,7 @@ class Archive:
         self, name: str, since: Until | None, until: Until
     ) -> Iterator[dict[str, Any]]:
         """Yield the transactions of a database as ``samyama.history.transactions`` does, but the newest first."""
-        replay, below = self._replay(self._named(name)), until.number or 1 << 63
+        replay, below = self._replay(self._find_database(name)), until.number or 1 << 63
         last = replay.last()
         while runs := [run for run in replay.timeline.runs if run.first < below]:
             if until.time_us is not None:
@@ -230,8 +232,8 @@ class Archive:
                 key=lambda run: (min(run.last, below - 1), -run.first),
             )
             if (run := replay.read(file)) is None:
-                if replay.damaged:
-                    raise BackupDamaged("\n".join(replay.damaged.values()))
+                if replay.corrupt:
+                    raise CorruptBackup("\n".join(replay.corrupt.values()))
                 continue
             if file.last + 1 < min(below, last + 1) and until.includes(file.last + 1, file.time_us):
                 self.notes.append(replay.describe_gap(file.last))
@@ -247,17 +249,19 @@ class Archive:
         verification = Verification(problems=list(self.notes))
         try:
             retention.read(self._store)
-        except BackupDamaged as damage:
-            verification.problems.append(str(damage))
+        except CorruptBackup as corruption:
+            verification.problems.append(str(corruption))
         for database in sorted(self._timelines):
-            self._verify_one(self._replay(database), verification)
+            self._verify_database(self._replay(database), verification)
         # Corruption in `system` has already been reported.
-        with tempfile.TemporaryDirectory() as directory, suppress(BackupDamaged):
+        with tempfile.TemporaryDirectory() as directory, suppress(CorruptBackup):
             catalog, _ = self._catalog(Until(), Path(directory))
-            verification.problems += filter(None, map(self._shortfall, _listed(catalog).values()))
+            verification.problems += filter(
+                None, map(self._describe_lag, _listed_databases(catalog).values())
+            )
         return verification
 
-    def _verify_one(self, replay: Replay, verification: Verification) -> None:
+    def _verify_database(self, replay: Replay, verification: Verification) -> None:
         database, progress = replay.timeline.database, self._status.get(replay.timeline.database)
         state: State | None = None
         first, problems, read = 0, [], replay.timeline.runs
@@ -287,7 +291,7 @@ class Archive:
         stopped = [
             snapshot
             for snapshot in replay.timeline.snapshots
-            if snapshot.is_stopped and snapshot.name(database) not in replay.damaged
+            if snapshot.is_stopped and snapshot.name(database) not in replay.corrupt
         ]
         reached = max(
             [-1 if state is None else state.number, *(snapshot.number for snapshot in stopped)]
@@ -295,7 +299,7 @@ class Archive:
         if stopped and (state is None or reached > state.number):
             verification.ranges.append(f"{database.folder}: stopped at transaction {reached}")
         if reached >= 0 and progress and progress.complete_us:
-            verification.ranges[-1] += f", complete until {time_text(progress.complete_us)}"
+            verification.ranges[-1] += f", complete until {format_time(progress.complete_us)}"
         if reached < 0 and (progress or database == SYSTEM):
             problems.append(f"{self._store}/{database.folder} has no usable snapshot")
         elif progress and reached < progress.last:
@@ -305,4 +309,4 @@ class Archive:
         for file in read:
             if file.name(database) not in replay.was_read:
                 replay.read(file)
-        verification.problems += [*replay.damaged.values(), *problems]
+        verification.problems += [*replay.corrupt.values(), *problems]

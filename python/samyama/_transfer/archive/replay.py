@@ -15,12 +15,12 @@ from samyama._transfer.archive.layout import (
     RunFile,
     SnapshotFile,
     Timeline,
+    format_time,
     list_timelines,
-    time_text,
 )
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.graphs import HistoryRun, LoadedGraph, load_graph
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 
 __all__ = ["Replay", "State", "Until"]
@@ -59,7 +59,7 @@ class Until:
     def __str__(self) -> str:
         if self.number is not None:
             return f"the point before transaction {self.number}"
-        return "its latest state" if self.time_us is None else time_text(self.time_us)
+        return "its latest state" if self.time_us is None else format_time(self.time_us)
 
 
 @dataclass
@@ -74,7 +74,7 @@ class State:
         return self.graph.transaction_number
 
     def __str__(self) -> str:
-        since = f" of {time_text(self.time_us)}" if self.time_us else ""
+        since = f" of {format_time(self.time_us)}" if self.time_us else ""
         return f"transaction {self.number}{since} (--until {self.number + 1})"
 
 
@@ -91,12 +91,12 @@ class Replay:
         self._store, self.timeline, self._progress, self._report = store, timeline, progress, report
         self._database = timeline.database
         #: The error for each unusable object, by name.
-        self.damaged: dict[str, str] = {}
+        self.corrupt: dict[str, str] = {}
         #: The names of the runs that were read.
         self.was_read: set[str] = set()
 
     def state_at(self, until: Until) -> State:
-        """Raises: BackupDamaged: an object is missing or corrupt. Rejected: the archive does not cover the target."""
+        """Raises: CorruptBackup: an object is missing or corrupt. Rejected: the archive does not cover the target."""
         snapshots = [
             snapshot
             for snapshot in reversed(self.timeline.snapshots)
@@ -120,12 +120,12 @@ class Replay:
             if self._is_continued(state) and self.advance(state, until):
                 return state
         if state is None:
-            raise self._before_first(until)
-        if (reason := self._why_not_reached(state, until)) is not None:
-            kind = BackupDamaged if self.damaged or state.number < self.last() else Rejected
+            raise self._before_start_error(until)
+        if (reason := self._unreachable_reason(state, until)) is not None:
+            kind = CorruptBackup if self.corrupt or state.number < self.last() else Rejected
             lines = [
                 f"`{self._database.name}` cannot be restored to {until}: {reason}.",
-                *self.damaged.values(),
+                *self.corrupt.values(),
             ]
             raise kind("\n".join([*lines, f"The last recoverable point is {self._point(state)}."]))
         return state
@@ -144,7 +144,7 @@ class Replay:
         """``--until`` never takes a transaction of ``system``."""
         if self._database != SYSTEM:
             return str(state)
-        return f"--until {time_text(max(state.time_us + 1, self.known_until_us(state)))}"
+        return f"--until {format_time(max(state.time_us + 1, self.known_until_us(state)))}"
 
     def known_until_us(self, state: State) -> int:
         """Return the time up to which the database is known to have had this state."""
@@ -162,7 +162,7 @@ class Replay:
             default=0,
         )
 
-    def _why_not_reached(self, state: State, until: Until) -> str | None:
+    def _unreachable_reason(self, state: State, until: Until) -> str | None:
         if until.number == state.number + 1:
             return None
         if until.time_us is not None and self._is_unchanged_until(state, until.time_us):
@@ -173,7 +173,7 @@ class Replay:
             return f"the archive ends with transaction {state.number}"
         complete_us = self.known_until_us(state)
         if until.time_us is not None and until.time_us > complete_us + 1:
-            return f"the archive is only known to be complete until {time_text(complete_us)}"
+            return f"the archive is only known to be complete until {format_time(complete_us)}"
         return None
 
     def _is_unchanged_until(self, state: State, time_us: int) -> bool:
@@ -188,14 +188,14 @@ class Replay:
     def _runs_with(self, number: int) -> list[RunFile]:
         return [run for run in self.timeline.runs if run.first <= number <= run.last]
 
-    def _undamaged_runs_with(self, number: int) -> list[RunFile]:
+    def _intact_runs_with(self, number: int) -> list[RunFile]:
         return [
-            run for run in self._runs_with(number) if run.name(self._database) not in self.damaged
+            run for run in self._runs_with(number) if run.name(self._database) not in self.corrupt
         ]
 
     def is_next_too_large(self, number: int) -> bool:
         """Return whether :meth:`advance` has stopped at ``number`` although a run has the next transaction."""
-        return bool(self._undamaged_runs_with(number + 1))
+        return bool(self._intact_runs_with(number + 1))
 
     def describe_gap(self, number: int) -> str:
         """Explain why :meth:`advance` has stopped at ``number``."""
@@ -209,15 +209,15 @@ class Replay:
         )
         return f"{self._store}/{self._database.folder} has no run with the transactions {number + 1} to {last}"
 
-    def _before_first(self, until: Until) -> Exception:
+    def _before_start_error(self, until: Until) -> Exception:
         name, first = self._database.name, next(iter(self.timeline.snapshots), None)
-        if self.damaged or first is None:
+        if self.corrupt or first is None:
             lines = [
                 f"{self._store}/{self._database.folder} has no usable snapshot.",
-                *self.damaged.values(),
+                *self.corrupt.values(),
             ]
-            return BackupDamaged("\n".join(lines))
-        since = f" of {time_text(first.time_us)}" if first.time_us else ""
+            return CorruptBackup("\n".join(lines))
+        since = f" of {format_time(first.time_us)}" if first.time_us else ""
         return Rejected(
             f"`{name}` cannot be restored to {until}: its archive begins after transaction {first.number}{since}"
         )
@@ -232,15 +232,17 @@ class Replay:
             try:
                 self._store.download(name, Path(directory, "graph"))
             except FileNotFoundError:
-                self._record_damage(name, "it is missing")
+                self._record_corruption(name, "it is missing")
                 return None
             try:
                 graph = load_graph(Path(directory, "graph"))
             except OSError as error:
-                self._record_damage(name, str(error))
+                self._record_corruption(name, str(error))
                 return None
         if graph.transaction_number != snapshot.number:
-            self._record_damage(name, f"it is the graph of transaction {graph.transaction_number}")
+            self._record_corruption(
+                name, f"it is the graph of transaction {graph.transaction_number}"
+            )
             return None
         return State(graph, snapshot.time_us)
 
@@ -268,7 +270,7 @@ class Replay:
                         possible[-1][1],
                     )
                 except OSError as error:
-                    self._record_damage(file.name(self._database), str(error))
+                    self._record_corruption(file.name(self._database), str(error))
                     continue
             if len(possible) < len(later):
                 return len(possible) == len(included)
@@ -276,7 +278,7 @@ class Replay:
 
     def run_with(self, number: int) -> tuple[RunFile, HistoryRun] | None:
         """Return the run that has a transaction and reaches furthest, or None if none can be used."""
-        while usable := self._undamaged_runs_with(number):
+        while usable := self._intact_runs_with(number):
             file = max(usable, key=lambda run: run.last)
             if (run := self.read(file)) is not None:
                 return file, run
@@ -294,12 +296,14 @@ class Replay:
         try:
             run = HistoryRun(content)
         except OSError as error:
-            self._record_damage(name, str(error))
+            self._record_corruption(name, str(error))
             return None
         if (run.base[0] + 1, run.last[0]) != (file.first, file.last):
-            self._record_damage(name, f"it has the transactions {run.base[0] + 1} to {run.last[0]}")
+            self._record_corruption(
+                name, f"it has the transactions {run.base[0] + 1} to {run.last[0]}"
+            )
             return None
         return run
 
-    def _record_damage(self, name: str, reason: str) -> None:
-        self.damaged[name] = f"{self._store}/{name}: {reason}"
+    def _record_corruption(self, name: str, reason: str) -> None:
+        self.corrupt[name] = f"{self._store}/{name}: {reason}"

@@ -9,7 +9,7 @@ import msgspec
 from samyama._transfer.archive.layout import list_timelines
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.directory import open_sealed, sealed
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 
 __all__ = ["establish", "read"]
 
@@ -25,13 +25,13 @@ class _Retention(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def read(store: Store) -> float:
-    """Return the retention in seconds. Raises: BackupDamaged, OSError."""
+    """Return the retention in seconds. Raises: CorruptBackup, OSError."""
     try:
         return open_sealed(store.read(NAME), _Retention, FORMAT, f"{store}/{NAME}").keep_ms / 1_000
     except FileNotFoundError:
-        raise BackupDamaged(f"{store}/{NAME} is missing. {_ADVICE}") from None
-    except BackupDamaged as error:
-        raise BackupDamaged(f"{error}. {_ADVICE}") from None
+        raise CorruptBackup(f"{store}/{NAME} is missing. {_ADVICE}") from None
+    except CorruptBackup as error:
+        raise CorruptBackup(f"{error}. {_ADVICE}") from None
 
 
 def establish(store: Store, requested_s: float | None) -> float:

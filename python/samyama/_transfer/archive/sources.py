@@ -78,7 +78,7 @@ def fetch_run(database: Database, after: int, sources: list[Source]) -> tuple[Hi
             with _DOWNLOADS, member.admin.open_replica(*database, RUN_TIMEOUT_S, after) as copy:
                 if copy is None:
                     raise Unavailable(f"{member.http} no longer retains them")
-                content = b"".join(copy.pieces)
+                content = b"".join(copy.chunks)
             return HistoryRun(content), content
         except Unavailable as error:
             problems.append(str(error))

@@ -93,7 +93,7 @@ class DirectoryStore:
 
     def write(self, name: str, content: bytes | Path) -> None:
         path = self._path / name
-        # If the volume is not mounted, nothing may be written to the directory below it.
+        # If the volume is not mounted, do not write to the bare mount point.
         (self._path / MARKER).stat()
         if not path.parent.exists():
             path.parent.mkdir(0o700, exist_ok=True)
@@ -149,7 +149,7 @@ class BucketStore:
                 "S3 requires an optional dependency: pip install 'samyama-db[s3]'"
             ) from None
         self._url, self._exceptions = url.rstrip("/"), exceptions
-        with self._translating(""):
+        with self._translate_errors(""):
             # Fail fast: the archiver retries on its own, and must report the outage.
             self._store = S3Store.from_url(
                 self._url, retry_config={"max_retries": 2, "retry_timeout": timedelta(seconds=10)}
@@ -159,7 +159,7 @@ class BucketStore:
         return self._url
 
     @contextmanager
-    def _translating(self, name: str) -> Iterator[None]:
+    def _translate_errors(self, name: str) -> Iterator[None]:
         try:
             yield
         except FileNotFoundError:
@@ -171,7 +171,7 @@ class BucketStore:
             raise OSError(f"{self._url}/{name}: {str(error).splitlines()[0]}") from None
 
     def sizes(self) -> dict[str, int]:
-        with self._translating(""):
+        with self._translate_errors(""):
             return {
                 entry["path"]: entry["size"]
                 for page in self._store.list(chunk_size=1_000)
@@ -179,19 +179,19 @@ class BucketStore:
             }
 
     def read(self, name: str) -> bytes:
-        with self._translating(name):
+        with self._translate_errors(name):
             return bytes(self._store.get(name).bytes())
 
     def download(self, name: str, path: Path) -> None:
         # A request has a time limit, so a large object is read in ranges.
         step = 16 << 20
-        with self._translating(name), create_private(path, may_exist=True) as file:
+        with self._translate_errors(name), create_private(path, may_exist=True) as file:
             size = self._store.head(name)["size"]
             for start in range(0, size, step):
                 file.write(self._store.get_range(name, start=start, end=min(start + step, size)))
 
     def write(self, name: str, content: bytes | Path) -> None:
-        with self._translating(name):
+        with self._translate_errors(name):
             # S3 allows 10,000 parts.
             size = content.stat().st_size if isinstance(content, Path) else len(content)
             self._store.put(
@@ -199,11 +199,11 @@ class BucketStore:
             )
 
     def write_first(self, name: str, content: bytes) -> None:
-        with suppress(FileExistsError), self._translating(name):
+        with suppress(FileExistsError), self._translate_errors(name):
             self._store.put(name, content, mode="create")
 
     def delete(self, name: str) -> None:
-        with suppress(FileNotFoundError), self._translating(name):
+        with suppress(FileNotFoundError), self._translate_errors(name):
             self._store.delete(name)
 
     def remove_unfinished(self) -> None:

@@ -19,7 +19,7 @@ import msgspec
 from samyama import __version__
 from samyama._base.directory import staged_file
 from samyama._transfer.backup.values import decode, encode
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 from samyama._transfer.graph_source import GraphSource
 from samyama._transfer.pipeline import Counts, Progress, Row, RowSource
 from samyama._transfer.schema import SchemaStatement
@@ -122,7 +122,7 @@ class BackupSink:
 class BackupSource(RowSource):
     """A backup file. The constructor verifies all of it, so that no sink starts on a corrupt one.
 
-    Raises: BackupDamaged: the file is not a backup, or is corrupt or truncated.
+    Raises: CorruptBackup: the file is not a backup, or is corrupt or truncated.
     """
 
     def __init__(self, path: Path) -> None:
@@ -143,7 +143,7 @@ class BackupSource(RowSource):
         reader = _Reader(self._path)
         yield from reader
         if (reader.header, reader.counts) != (self.header, self.counts):
-            raise BackupDamaged(f"{self._path} was replaced while it was being read")
+            raise CorruptBackup(f"{self._path} was replaced while it was being read")
 
 
 class _Reader:
@@ -160,12 +160,12 @@ class _Reader:
         try:
             file = BufferedReader(gzip.GzipFile(self._path))
         except OSError as error:
-            raise BackupDamaged(f"{self._path}: {error.strerror or error}") from None
+            raise CorruptBackup(f"{self._path}: {error.strerror or error}") from None
         with file:
             try:
                 yield from self._read(file)
             except (ValueError, TypeError, OverflowError, msgspec.DecodeError) as error:
-                raise BackupDamaged(f"{self._path}, line {self._line_number}: {error}") from None
+                raise CorruptBackup(f"{self._path}, line {self._line_number}: {error}") from None
 
     def _read(self, file: IO[bytes]) -> Iterator[tuple[bool, list[Row]]]:
         rows: list[Row] = []

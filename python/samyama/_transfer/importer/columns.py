@@ -26,7 +26,7 @@ def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = 
 
     Raises: BadInput: the array's type is not a property type.
     """
-    array, field = _prepared(array, field)
+    array, field = _prepare(array, field)
     if field.is_list and array.type in _STRINGS + _BINARIES:
         array = array.cast(pa.binary())
         is_filled = pc.binary_length(array).cast(pa.bool_())
@@ -40,8 +40,8 @@ def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = 
         if field.is_list:
             raise BadInput(f"`{field.text}`: expected a list, got {array.type}")
         return _scalar_buffers(array, field)
-    array = _normalized(array.cast(pa.list_(array.type.value_type)))
-    items = _scalar_buffers(*_prepared(array.values, field))
+    array = _normalize(array.cast(pa.list_(array.type.value_type)))
+    items = _scalar_buffers(*_prepare(array.values, field))
     kind = "bytes" if field.is_bytes else items.kind
     return Buffers(
         field.text,
@@ -71,7 +71,7 @@ def trimmed(array: Any, quote: str) -> Any:
 def key_buffers(arrays: list[Any], fields: list[Field], separator: bytes) -> Buffers:
     """Join columns into composite keys. A key is null if one of its parts is null or empty."""
     parts = []
-    for array, field in zip(map(_normalized, arrays), fields, strict=True):
+    for array, field in zip(map(_normalize, arrays), fields, strict=True):
         if _kind(array.type) not in ("string", "bytes", "integer"):
             raise BadInput(f"`{field.text}`: a key must be an integer or a string")
         part = array if array.type in _BINARIES else array.cast(pa.string())
@@ -88,7 +88,7 @@ def distinct_names(
 ) -> tuple[list[list[str]], Buffers]:
     """Return the distinct rows of the :LABEL or :TYPE columns as lists of names, and each row's index among them."""
     cells = []
-    for array in map(_normalized, arrays):
+    for array in map(_normalize, arrays):
         if field.role != "label":
             cells.append(array.cast(pa.string()))
         elif isinstance(array.type, _LISTS):
@@ -113,15 +113,15 @@ def _trim(array: Any) -> Any:
     return pc.ascii_trim(array.view(pa.string()), " \t").view(pa.binary())
 
 
-def _prepared(array: Any, field: Field) -> tuple[Any, Field]:
+def _prepare(array: Any, field: Field) -> tuple[Any, Field]:
     """Normalize an array. UUID properties are passed as strings with the column type uuid."""
     if getattr(array.type, "extension_name", "") != "arrow.uuid" or field.role != "property":
-        return _normalized(array), field
+        return _normalize(array), field
     strings = [cell and str(UUID(bytes=cell)) for cell in array.storage.to_pylist()]
     return pa.array(strings, pa.string()), replace(field, kind=field.kind or "uuid")
 
 
-def _normalized(array: Any) -> Any:
+def _normalize(array: Any) -> Any:
     """Decode dictionaries and extension types, and copy slices into unshared buffers."""
     if isinstance(array, pa.ExtensionArray):
         array = array.storage

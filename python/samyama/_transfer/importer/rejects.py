@@ -26,7 +26,7 @@ class Rejects:
 
     def __init__(self, path: Path, tolerated: int, skipped_kinds: Collection[str] = ()) -> None:
         self.path, self.tolerated, self._skipped_kinds = path, tolerated, skipped_kinds
-        #: All rows in the file, and those of them that count against ``tolerated``.
+        #: The number of logged rows, and how many count against ``tolerated``.
         self.count = self._bad = 0
         self._first = ""
         self._file: IO[str] | None = None

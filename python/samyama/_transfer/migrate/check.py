@@ -24,7 +24,7 @@ from samyama._transfer.migrate.plan import (
 from samyama._transfer.migrate.queries import (
     check_queries,
     missing_extensions,
-    queries_in,
+    read_queries,
     recent_queries,
 )
 from samyama._transfer.migrate.schema import read_schema, schema_differences
@@ -35,7 +35,7 @@ __all__ = ["check_files", "check_source", "compare"]
 
 def check_files(files: Iterable[Path]) -> tuple[int, list[Finding]]:
     """Return the number of distinct queries, and the findings. Raises: ValueError: a file has no queries."""
-    queries = {file: list(queries_in(file)) for file in files}
+    queries = {file: list(read_queries(file)) for file in files}
     for file, found in queries.items():
         if not found:
             raise ValueError(f"{file}: no query found")
@@ -85,5 +85,5 @@ def compare(source: Endpoint, target: Endpoint, progress: Progress) -> tuple[Dig
     found += schema_differences(read_schema(source), read_schema(target))
     for side, bookmark in zip((source, target), bookmarks, strict=True):
         if side.bookmark() != bookmark:
-            found.append(f"{side.title} has changed while it was read; stop its writers")
+            found.append(f"{side.title} changed while it was being read; stop its writers")
     return digest, found

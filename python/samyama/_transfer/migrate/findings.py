@@ -19,7 +19,7 @@ class SourceChanged(CannotMigrate):
 
     def __init__(self) -> None:
         super().__init__(
-            "the source has changed while it was read, so the copy may be inconsistent."
+            "the source changed while it was being read, so the copy may be inconsistent."
             " Stop all writers, or make the source read-only, and retry"
         )
 

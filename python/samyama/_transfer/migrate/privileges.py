@@ -23,7 +23,7 @@ _IMMUTABLE = re.compile(r"^(GRANT|DENY) IMMUTABLE ")
 
 @dataclass(frozen=True)
 class Privilege:
-    """The fields are those of ``ast.PrivilegeRow``, with names in place of its expressions."""
+    """Mirrors ``ast.PrivilegeRow``, with names in place of expressions."""
 
     denied: bool
     action: str
@@ -72,7 +72,7 @@ def parse_commands(names: list[str], commands: list[str]) -> Roles:
     unsupported = []
     for command in commands:
         try:
-            held = list(_parsed(_IMMUTABLE.sub(r"\1 ", command)))
+            held = list(_parse_command(_IMMUTABLE.sub(r"\1 ", command)))
         except (CypherError, ValueError):
             unsupported.append(command)
             continue
@@ -81,7 +81,7 @@ def parse_commands(names: list[str], commands: list[str]) -> Roles:
     return Roles(dict(privileges), unsupported, any(map(_IMMUTABLE.match, commands)))
 
 
-def _parsed(command: str) -> Iterator[tuple[str, Privilege]]:
+def _parse_command(command: str) -> Iterator[tuple[str, Privilege]]:
     body = parse(command).body
     if not isinstance(body, ast.ChangePrivileges) or body.change not in ("grant", "deny"):
         raise ValueError("expected GRANT or DENY")

@@ -13,7 +13,7 @@ from samyama._cypher import CypherError, ast
 from samyama._cypher.compile import compile_plan
 from samyama._cypher.parser import parse
 from samyama._cypher.passwords import may_set_password
-from samyama._cypher.replacements import advice_for
+from samyama._cypher.replacements import replacement_hint
 from samyama._cypher.semantic.signatures import BY_NAME
 from samyama._cypher.statements import Splitter
 from samyama._cypher.tree import walk
@@ -22,7 +22,7 @@ from samyama._transfer.migrate.endpoint import Endpoint
 from samyama._transfer.migrate.findings import Finding, note, problem
 from samyama.errors import AuthError, ClientError
 
-__all__ = ["check_queries", "missing_extensions", "queries_in", "recent_queries"]
+__all__ = ["check_queries", "missing_extensions", "read_queries", "recent_queries"]
 
 #: The suffixes of files with one JSON object in each line, as in Neo4j's query log.
 LOG_SUFFIXES = (".log", ".json", ".jsonl")
@@ -30,7 +30,7 @@ EXCERPT_CHARACTERS = 100
 #: How many names to list per namespace.
 NAMES_SHOWN = 5
 #: Neo4j's built-in namespaces. A missing one matters only if a query calls it.
-_OWN_NAMESPACES = ("db", "dbms", "tx", "cdc", "fleetManagement")
+_BUILT_IN_NAMESPACES = ("db", "dbms", "tx", "cdc", "fleetManagement")
 #: Neo4j truncates recent queries to this length.
 _RECENT_CHARACTERS_MAX = 10_000
 #: The procedures and functions whose strings are queries, and the functions whose second argument is a pattern.
@@ -50,17 +50,17 @@ _TAKE_PATTERNS = (
 )
 
 
-def queries_in(path: Path) -> Iterator[tuple[str, str]]:
+def read_queries(path: Path) -> Iterator[tuple[str, str]]:
     """Yield the location and the text of each query in a script or a query log. Raises: ValueError: it is neither."""
     try:
         with path.open(encoding="utf-8-sig") as lines:
-            read = _logged if path.suffix in LOG_SUFFIXES else _scripted
+            read = _log_queries if path.suffix in LOG_SUFFIXES else _script_queries
             yield from ((f"{path}:{line}", text) for line, text in read(lines))
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None
 
 
-def _scripted(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
+def _script_queries(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
     splitter = Splitter()
     statements = [statement for line in lines for statement in splitter.feed(line)]
     for statement in filter(None, [*statements, splitter.finish()]):
@@ -70,7 +70,7 @@ def _scripted(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
             yield statement.line, statement.text
 
 
-def _logged(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
+def _log_queries(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
     for number, line in enumerate(lines, 1):
         try:
             entry = json.loads(line) if line.strip() else {}
@@ -189,9 +189,9 @@ def _inner_failures(text: str, trial: Endpoint) -> Iterator[str]:
         return
     for node in walk(statement.body):
         if isinstance(node, ast.ProcedureCall) and built_in().find(node.name) is None:
-            yield f"unknown procedure {node.name}{advice_for(node.name)}"
+            yield f"unknown procedure {node.name}{replacement_hint(node.name)}"
         elif isinstance(node, ast.Call) and "." in node.name and node.name.lower() not in BY_NAME:
-            yield f"unknown function {node.name}{advice_for(node.name)}"
+            yield f"unknown function {node.name}{replacement_hint(node.name)}"
     yield from _failures_in_strings(statement, trial)
 
 
@@ -201,7 +201,7 @@ def missing_extensions(source: Endpoint, trial: Endpoint) -> list[Finding]:
     for query in ("SHOW PROCEDURES YIELD name", "SHOW USER DEFINED FUNCTIONS YIELD name"):
         available = {row["name"].lower() for row in trial.read(query.replace("USER DEFINED ", ""))}
         for name in sorted({row["name"] for row in source.read(query)}):
-            if name.lower() not in available and name.partition(".")[0] not in _OWN_NAMESPACES:
+            if name.lower() not in available and name.partition(".")[0] not in _BUILT_IN_NAMESPACES:
                 missing[".".join(name.split(".")[:-1][:2])].append(name)
     return [
         note(

@@ -147,7 +147,7 @@ def _commands(privileges: Iterable[Privilege]) -> list[str]:
 
 
 def _can_substitute(role: str, name: str, before: set[Privilege], after: set[Privilege]) -> bool:
-    """Return whether a built-in role of the target allows no more than the same one of the source."""
+    """Return whether a built-in role of the target allows no more than its counterpart in the source."""
     if role != name or role not in BUILT_IN_ROLES:
         return False
     gained = {privilege for privilege in after - before if not privilege.denied}

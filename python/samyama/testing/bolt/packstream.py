@@ -169,9 +169,9 @@ class _PackStreamReader:
             tag = self.data[self.offset]
             self.offset += 1
             return Structure(tag, [self.value() for _ in range(low)])
-        return self._marked(marker)
+        return self._read_marked(marker)
 
-    def _marked(self, marker: int) -> Any:
+    def _read_marked(self, marker: int) -> Any:
         match marker:
             case 0xC0:
                 return None

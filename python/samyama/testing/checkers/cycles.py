@@ -75,8 +75,8 @@ ALL, TIME = frozenset({"ww", "wr", "rw"}), frozenset({"rt"})
 #: How many transactions of a large component are tried as the start of a cycle. Any cycle proves
 #: the anomaly, but a short one is easier to read.
 STARTS_MAX = 50
-#: The classes, the one that breaks the weakest guarantee first. Each has a name, the kinds of edges
-#: that its cycle may contain any number of times, and whether it has exactly one rw edge besides.
+#: Cycle classes, most severe first. Each has a name, the edge kinds that may repeat, and whether it also has exactly
+#: one rw edge.
 CLASSES: tuple[tuple[str, frozenset[str], bool], ...] = (
     ("G0", WRITES, False),
     ("G1c", READS, False),

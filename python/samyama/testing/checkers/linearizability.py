@@ -168,8 +168,7 @@ def _check_key(operations: Sequence[Operation], model: Model) -> Violation | Non
                 entry = events.next(entry)
             continue
         if events.returned_at(number) == math.inf:
-            # Only operations of unknown outcome are left, and none of them has to have taken
-            # effect.
+            # Only operations of unknown outcome remain, and they need not have taken effect.
             return None
         if stuck is None or len(trail) > len(deepest):
             deepest, stuck = [position for position, _ in trail], ops[number]

@@ -1,10 +1,9 @@
 """Checks transactions that append to lists and read them for strict serializability.
 
-The method is that of Elle (Kingsbury and Alvaro, "Elle: inferring isolation anomalies from
-experimental observations", VLDB 2020). Every appended value is unique, so a list that was read
-shows which transactions wrote it and in what order. The longest list that was read of a key is its
-version order. It determines the dependencies between transactions, and a cycle among them
-(:mod:`samyama.testing.checkers.cycles`) proves that no serial order explains the history.
+The method follows Elle (Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations",
+VLDB 2020). Every appended value is unique, so a list that was read shows which transactions wrote it and in what order.
+The longest list read from a key is its version order. It determines the dependencies between transactions, and a cycle
+among them (:mod:`samyama.testing.checkers.cycles`) proves that no serial order explains the history.
 
 Some anomalies are visible in the lists themselves and need no cycles:
 
@@ -283,8 +282,7 @@ def _internal(txn: Transaction) -> list[Anomaly]:
 def _add_real_time(graph: Graph, alive: list[Transaction]) -> None:
     """Add rt edges from each transaction to those that began after its end.
 
-    An edge is left out if a third transaction ran entirely between the two: the edges through that
-    one imply it.
+    An edge is omitted if a third transaction ran entirely between the two: the edges through that one imply it.
     """
     by_begin = sorted(alive, key=lambda txn: txn.began)
     begins = [txn.began for txn in by_begin]

@@ -56,7 +56,7 @@ class BookmarkRead:
 def check_monotonic_reads(
     observations: Iterable[Observation],
 ) -> list[tuple[Observation, Observation]]:
-    """Return pairs of successive reads of one observer of which the later one saw a smaller value.
+    """Return pairs of successive reads in which an observer's value decreased.
 
     Args:
         observations: The reads of all observers, in any order.

@@ -1,8 +1,8 @@
 """Injects I/O errors and full disks into real nodes.
 
 :class:`FailingDisk` uses a library that is loaded into the node (``LD_PRELOAD``) and makes calls fail; building it
-needs a C compiler. :class:`SmallDisk` mounts a small file system in memory, which needs root. :func:`has_compiler`
-and :func:`can_mount` tell whether they can be used here.
+needs a C compiler. :class:`SmallDisk` mounts a small file system in memory, which needs root. :func:`has_compiler` and
+:func:`can_mount` report whether they can be used here.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ class FailingDisk:
         self._environment = {
             "LD_PRELOAD": str(library),
             "FAILING_DISK_BELOW": str((node.directory / "data").resolve()) + "/",
-            "FAILING_DISK_ORDERS": str(self._control_file),
+            "FAILING_DISK_CONTROL": str(self._control_file),
             "FAILING_DISK_REPORT": str(self._report),
         }
         node.environment |= self._environment
@@ -111,8 +111,7 @@ class FailingDisk:
 class SmallDisk:
     """Puts the data directory of a node on a small file system of its own. Create it before the node's first start.
 
-    Use it as a context manager inside that of the cluster: it kills the node before it unmounts the
-    file system.
+    Use it as a context manager inside the cluster's: it kills the node before it unmounts the file system.
     """
 
     def __init__(self, node: Node, megabytes: int) -> None:

@@ -1,11 +1,11 @@
 /* Makes disk calls fail on demand. The library is preloaded into a node and replaces functions of the C library.
 
    FAILING_DISK_BELOW   only files below this directory count
-   FAILING_DISK_ORDERS  a file; while it exists its content says what fails: "CALL ERRNO", for example "fdatasync 5"
+   FAILING_DISK_CONTROL a file that names the call to fail: "CALL ERRNO", for example "fdatasync 5"
    FAILING_DISK_REPORT  a file; a line "CALL DESCRIPTOR" for every call that failed
 
    CALL is fdatasync, fsync or pwrite. Once the file exists, all such calls fail, as on a dead disk.
-   With "CALL -MILLISECONDS" they succeed, after this delay or when the orders disappear. */
+   With "CALL -MILLISECONDS" they succeed, after this delay or when the file is removed. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -28,17 +28,17 @@ static int is_below(int fd) {
 /* Returns the error with which the call must fail, or 0 if it must not fail. */
 static int ordered(const char *call, int fd) {
     char text[64], wanted[32];
-    const char *orders = getenv("FAILING_DISK_ORDERS"), *report = getenv("FAILING_DISK_REPORT");
+    const char *control = getenv("FAILING_DISK_CONTROL"), *report = getenv("FAILING_DISK_REPORT");
     int number = 0;
-    if (orders == NULL || !is_below(fd)) return 0;
-    int file = open(orders, O_RDONLY | O_CLOEXEC);
+    if (control == NULL || !is_below(fd)) return 0;
+    int file = open(control, O_RDONLY | O_CLOEXEC);
     if (file < 0) return 0;
     ssize_t length = read(file, text, sizeof text - 1);
     close(file);
     text[length < 0 ? 0 : length] = 0;
     if (sscanf(text, "%31s %d", wanted, &number) != 2 || strcmp(wanted, call) != 0) return 0;
     if (number < 0) {
-        for (; number < 0 && access(orders, F_OK) == 0; number += 10) usleep(10000);
+        for (; number < 0 && access(control, F_OK) == 0; number += 10) usleep(10000);
         return 0;
     }
     if (report != NULL && (file = open(report, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644)) >= 0) {

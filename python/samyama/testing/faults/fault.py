@@ -14,7 +14,7 @@ __all__ = ["Fault", "CombinedFault"]
 class Fault(ABC):
     """A fault, to be used once.
 
-    Call :meth:`begin`, wait, and call :meth:`end`; then :meth:`evidence` tells whether it had an effect. All choices
+    Call :meth:`begin`, wait, and call :meth:`end`; then :meth:`evidence` reports whether it had an effect. All choices
     are made by ``random``, so the same seed reproduces the fault on the same cluster.
 
     Examples:

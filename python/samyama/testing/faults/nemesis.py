@@ -86,7 +86,7 @@ class FaultRecord:
 class Nemesis:
     """Injects a seeded sequence of faults into a cluster.
 
-    Runs with successive seeds go through all kinds of faults, so that none is left out by chance.
+    Runs with successive seeds go through all kinds of faults, so that none is omitted by chance.
 
     Args:
         cluster: The running cluster.
@@ -132,7 +132,7 @@ class Nemesis:
     def draw(self, classes: Sequence[str], count: int) -> list[Fault]:
         """Return the next ``count`` faults. Their order is the same for every seed; the seed decides where to begin.
 
-        :class:`Ring` is left out with three nodes, because it would change nothing.
+        :class:`Ring` is omitted with three nodes, because it would change nothing.
 
         Args:
             classes: Any of ``kills``, ``pauses``, ``partitions`` and ``links``.

@@ -20,7 +20,7 @@ from samyama.testing.links import Links, WireCounts
 __all__ = ["Bridge", "CutOneWay", "Halves", "Isolate", "Lossy", "Reset", "Ring", "Slow"]
 
 Wire = tuple[int, int]
-#: A fault that has no effect within this time never has one.
+#: How long to wait for a fault to take effect.
 EFFECT_WAIT_S_MAX = 10.0
 
 

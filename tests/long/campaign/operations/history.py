@@ -20,7 +20,7 @@ from tests.support.mirror import GRAPH, Mirror, entities
 from samyama import Change, ChangeFeed, Point, SamyamaError, Vector, connect
 from samyama._transfer.archive import Archive, Until, layout, open_store
 from samyama._transfer.archive.store import Store
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.bolt.packstream import Structure
@@ -398,7 +398,7 @@ def _check_everything(run: Run) -> None:
                 saved = archive.as_backup(
                     Path(directory), Until(checkpoint.number + 1), checkpoint.database.name
                 )
-            except (BackupDamaged, Rejected) as error:
+            except (CorruptBackup, Rejected) as error:
                 if _may_be_evicted(run):
                     continue
                 raise Finding("checkpoint missing from the archive", str(error)) from None

@@ -3,9 +3,9 @@
 Each rule is a pure function in its own file, and ``tests/embedded/planner`` has a script with plans for it.
 There are two kinds of rules:
 
-- A *rewrite* takes an operator of a finished plan, and returns a cheaper one with the same rows, or
-  None if the rule does not apply. Rewrites are tried from the bottom of the plan to its top, in the
-  order of ``REWRITES``. ``improved`` also applies those that work on the whole plan.
+- A *rewrite* takes an operator of a finished plan, and returns a cheaper one with the same rows, or None if the rule
+  does not apply. Rewrites are tried from the bottom of the plan to its top, in the order of ``REWRITES``. ``optimize``
+  also applies those that work on the whole plan.
 - A *choice* is consulted while a pattern is planned, for example where to begin.
 
 Every rule can be disabled by name. The scripts use this to show the plan without the rule, and
@@ -43,7 +43,7 @@ __all__ = [
     "CHOICES",
     "REWRITES",
     "RULES",
-    "improved",
+    "optimize",
     "rewrite_subplan",
 ]
 
@@ -68,7 +68,7 @@ CHOICES = (
     "expand_direction",
     "expand_into",
     "hash_join",
-    "keep_side",
+    "materialize_side",
     "union_seek",
     "once_per_row",
     "plain_repeat",
@@ -103,7 +103,7 @@ for _name, _types, _rule in REWRITES:
         _BY_TYPE.setdefault(_type, []).append((_name, _rule))
 
 
-def improved(context: Context, source: p.Operator, columns: list[int]) -> p.ProduceResults:
+def optimize(context: Context, source: p.Operator, columns: list[int]) -> p.ProduceResults:
     """Applies all rules that work on finished plans, and returns the root. ``columns`` has the slots of the result."""
     if context.has_long_paths and "path_length" not in context.without:
         source = path_length.apply(p.ProduceResults(source, columns)).input
@@ -112,7 +112,7 @@ def improved(context: Context, source: p.Operator, columns: list[int]) -> p.Prod
     source = rewrite(source, context)
     if context.writes and "drop_eager" not in context.without:
         source = drop_eager.apply(source)
-    if not (context.writes or context.calls_out or "first_subquery" in context.without):
+    if not (context.writes or context.has_external_call or "first_subquery" in context.without):
         source = first_subquery.apply(source)
     if context.calls_user_function and "batch_functions" not in context.without:
         source = batch_functions.apply(source)

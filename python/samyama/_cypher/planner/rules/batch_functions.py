@@ -18,7 +18,7 @@ from samyama._cypher import plan as p
 
 __all__ = ["apply"]
 
-#: The fields of each expression whose values are computed whenever the expression is.
+#: The fields of each expression that are evaluated unconditionally.
 _EVALUATED: dict[type, tuple[str, ...]] = {
     p.Function: ("arguments",),
     p.Unary: ("operand",),
@@ -40,25 +40,26 @@ _OPERANDS: dict[type, tuple[str, ...]] = {
 
 
 def apply(source: p.Operator) -> p.Operator:
-    result: p.Operator = _rewritten(source, is_cut=False)
+    result: p.Operator = _rewrite(source, may_stop_early=False)
     return result
 
 
-def _rewritten(operator: Any, *, is_cut: bool) -> Any:
-    """``is_cut`` says that the operators above may not read all rows."""
+def _rewrite(operator: Any, *, may_stop_early: bool) -> Any:
+    """``may_stop_early`` means that the operators above may not read all rows."""
     if isinstance(operator, p.Union):
         return replace(
-            operator, inputs=[_rewritten(branch, is_cut=is_cut) for branch in operator.inputs]
+            operator,
+            inputs=[_rewrite(branch, may_stop_early=may_stop_early) for branch in operator.inputs],
         )
     if not hasattr(operator, "input"):
         return operator
     if isinstance(operator, p.Aggregation | p.Eager):
-        is_cut = False
+        may_stop_early = False
     elif isinstance(operator, p.Sort):
-        is_cut = bool(operator.presorted)
-    is_cut |= isinstance(operator, p.Limit)
-    operator = replace(operator, input=_rewritten(operator.input, is_cut=is_cut))
-    if is_cut:
+        may_stop_early = bool(operator.presorted)
+    may_stop_early |= isinstance(operator, p.Limit)
+    operator = replace(operator, input=_rewrite(operator.input, may_stop_early=may_stop_early))
+    if may_stop_early:
         return operator
     match operator:
         case p.Filter(predicate=p.And(operands=conditions)) if any(map(_has_call, conditions)):

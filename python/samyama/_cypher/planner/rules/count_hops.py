@@ -1,12 +1,10 @@
-"""Add up the degrees of nodes instead of following a last relationship that is only counted.
+"""Sum node degrees instead of expanding a final relationship that is only counted.
 
-In ``MATCH (a)-[:T]->(b) RETURN a.name, count(b)`` nothing but the number of relationships matters.
-So the rule takes the rows before the last step, reads the degree of each row's node, and adds these
-numbers up. Nodes without such relationships give no row, as before. Without grouping keys the rule
-is not needed, because the executor does the same by itself.
+In ``MATCH (a)-[:T]->(b) RETURN a.name, count(b)`` only the number of relationships matters. So the rule takes the rows
+before the last step, reads the degree of each row's node, and sums the degrees. Nodes without such relationships give
+no row, as before. Without grouping keys the rule is not needed, because the executor already does this.
 
-The rule also replaces ``count(x)`` by ``count(*)`` if the pattern binds x, because x is never null
-then.
+The rule also replaces ``count(x)`` with ``count(*)`` if the pattern binds x, because x is never null then.
 
 It does not apply
 
@@ -14,8 +12,8 @@ It does not apply
 - if a key, a predicate or another aggregate uses the last relationship or its end node,
 - if a key or an argument is random,
 - if the end node is already bound,
-- to relationships without a direction, whose number has to be found by following them,
-- if there are other aggregates whose result depends on how often a row occurs.
+- to undirected relationships, which must be expanded to be counted,
+- if there are other aggregates whose result depends on duplicate rows.
 """
 
 from __future__ import annotations
@@ -31,7 +29,7 @@ from samyama._cypher.planner.slots import is_volatile, slots_read
 
 __all__ = ["apply"]
 
-#: With fewer relationships for each node it is faster to follow them than to read the degree.
+#: Below this average degree, expanding is faster than reading the degree.
 FAN_OUT_MIN = 8.0
 _CHAIN = (p.Filter, p.Projection, p.Expand, p.VarLengthExpand)
 _SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.NodeByIdSeek, p.NodeIndexSeek)
@@ -46,7 +44,7 @@ def apply(aggregation: p.Aggregation, context: Context) -> p.Operator | None:
         return msgspec.structs.replace(aggregation, aggregates=counted) if changed else None
     if _fan_out(hop, context.catalog) < FAN_OUT_MIN:
         return msgspec.structs.replace(aggregation, aggregates=counted) if changed else None
-    # Nothing uses the slot of the end node any more, so it holds the degree.
+    # The end node's slot is now unused, so it holds the degree.
     number = p.Slot(hop.to)
     walk = p.Subplan("count", msgspec.structs.replace(hop, input=p.Argument()))
     source: p.Operator = p.Projection(input=hop.input, slots=[hop.to], expressions=[walk])
@@ -58,13 +56,13 @@ def apply(aggregation: p.Aggregation, context: Context) -> p.Operator | None:
 
 
 def _fan_out(hop: p.Expand, catalog: Catalog) -> float:
-    """Returns the average number of such relationships of a node, according to the count store."""
+    """Returns the average degree according to the count store."""
     total = sum(catalog.types.get(name, 0) for name in hop.types)
     return (total if hop.types else catalog.relationships) / max(1, catalog.nodes)
 
 
 def _never_null(aggregate: p.Aggregate, source: p.Operator) -> p.Aggregate:
-    """Replaces ``count(x)`` by ``count(*)`` if x has a value in every row."""
+    """Replaces ``count(x)`` with ``count(*)`` if x has a value in every row."""
     if aggregate.function != "count" or aggregate.distinct:
         return aggregate
     (argument,) = aggregate.arguments
@@ -89,7 +87,7 @@ def _binds(operator: Any, slot: int) -> bool:
 def _is_only_counted(
     hop: p.Expand, keys: list[p.Expression], aggregates: list[p.Aggregate]
 ) -> bool:
-    """Returns whether the last relationship is counted for each key, and matters to nothing else."""
+    """Returns whether the last relationship is used only in per-key counts."""
     if not keys or hop.into or hop.direction == "both":
         return False
     others = [a for a in aggregates if a.function != "count_star"]

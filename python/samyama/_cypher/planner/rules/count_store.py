@@ -1,12 +1,11 @@
 """Read a count from the store instead of scanning, for queries such as ``MATCH (n:Label) RETURN count(*)``.
 
-The store keeps the numbers of nodes by label, and of relationships by type and by the label of one
-end. The rule applies if a query requires only such a number: ``count(*)``, or ``count`` of a
-variable that the pattern binds, which is never null.
+The store counts nodes by label, and relationships by type and by the label of one end. The rule applies if a query
+requires only such a number: ``count(*)``, or ``count`` of a variable that the pattern binds, which is never null.
 
 It does not apply
 
-- to relationships without a direction, because a self-loop would be counted twice,
+- to undirected relationships, because a self-loop would be counted twice,
 - with grouping keys or DISTINCT,
 - if there can be several rows before the MATCH, because each would count.
 """
@@ -25,7 +24,7 @@ def apply(aggregation: p.Aggregation, _: Context) -> p.Operator | None:
     """Returns the operators that read the counts, or None if the rule does not apply."""
     if aggregation.keys:
         return None
-    counted = _counted(aggregation.input)
+    counted = _count_fields(aggregation.input)
     if counted is None:
         return None
     slots, fields = counted
@@ -39,7 +38,7 @@ def apply(aggregation: p.Aggregation, _: Context) -> p.Operator | None:
     return source
 
 
-def _counted(operator: Any) -> tuple[set[int], dict[str, Any]] | None:
+def _count_fields(operator: Any) -> tuple[set[int], dict[str, Any]] | None:
     """Returns the slots that the operator binds, and the fields for CountStore.
 
     Returns None if the store does not keep this number.
@@ -88,7 +87,7 @@ def _counted(operator: Any) -> tuple[set[int], dict[str, Any]] | None:
 
 
 def _add_scanned(scan: p.AllNodesScan | p.NodeByLabelScan, labels: dict[int, str]) -> bool:
-    """Adds the label of a scan to ``labels``. Returns false if the node has another label already."""
+    """Adds the label of a scan to ``labels``. Returns false if the node already has another label."""
     if isinstance(scan, p.AllNodesScan):
         return True
     if scan.slot in labels:

@@ -1,19 +1,17 @@
 """Remove an Eager if nothing on one side of it can see or overwrite what the other side writes.
 
-The planner puts an Eager between a clause that reads and one that writes, in either order
-(CIP2015-10-27). That is correct but often not needed. ``MATCH (a:A) SET a.seen = true`` reads
-labels and writes a property, so the rows can pass one by one.
+The planner puts an Eager between a clause that reads and one that writes, in either order (CIP2015-10-27). That is
+correct but often not needed. ``MATCH (a:A) SET a.seen = true`` reads labels and writes a property, so rows can be
+streamed.
 
-The rule divides the plan into *segments*. A segment is a group of operators through which rows pass
-one by one. It ends at an operator that reads all its input before it returns a row: Eager,
-Aggregation, Sort or Delete. An Eager is removed if the footprints of the segments below and above
-it do not conflict. Then the two become one segment.
+The rule divides the plan into *segments*. A segment is a pipeline of streaming operators. It ends at an operator that
+reads all its input before it returns a row: Eager, Aggregation, Sort or Delete. An Eager is removed if the footprints
+of the segments below and above it do not conflict. Then the two become one segment.
 
-A deletion reads all its input by itself, so it needs no Eager below it. The right side of an Apply
-is a segment of its own. The operators around the Apply are compared with everything inside it.
+A deletion reads all its input anyway, so it needs no Eager below it. The right side of an Apply is its own segment. The
+operators around the Apply are compared with everything inside it.
 
-The rule keeps the Eager if a footprint is not known, as for procedures, and for properties and
-labels that are named by values.
+The rule keeps the Eager if a footprint is not known, as for procedures, and for dynamic properties and labels.
 """
 
 from __future__ import annotations
@@ -27,17 +25,17 @@ from samyama._cypher.planner.footprint import Footprint, conflict, own_footprint
 
 __all__ = ["apply"]
 
-#: Operators that read all their input before they return a row.
+#: Blocking operators, which consume all input before returning a row.
 _BARRIERS = (p.Eager, p.Aggregation, p.Sort, p.Delete)
 
 
 def apply(root: Any) -> Any:
-    """Removes the Eagers that are not needed, from a plan that writes."""
+    """Removes unnecessary Eagers from a write plan."""
     return _visit(root, Footprint())
 
 
 def _visit(operator: Any, above: Footprint) -> Any:
-    """Removes the Eagers that are not needed from this operator and those below it.
+    """Removes unnecessary Eagers from this subtree.
 
     ``above`` is the footprint of the operators above this one that belong to the same segment.
     """
@@ -58,23 +56,23 @@ def _visit(operator: Any, above: Footprint) -> Any:
             new = _visit(child, Footprint())
             if new is not child:
                 changes[name] = new
-    below = _visit(operator.input, _flows(operator, above))
+    below = _visit(operator.input, _downstream_footprint(operator, above))
     if below is not operator.input:
         changes["input"] = below
     return msgspec.structs.replace(operator, **changes) if changes else operator
 
 
-def _flows(operator: Any, above: Footprint) -> Footprint:
+def _downstream_footprint(operator: Any, above: Footprint) -> Footprint:
     """Returns the footprint of everything above the input of this operator that belongs to the input's segment."""
     if isinstance(operator, p.Delete):
         targets = Footprint()
         for target in operator.targets:
             targets.add(own_footprint(p.Filter(input=p.Argument(), predicate=target)))
         return targets
-    flows = own_footprint(operator)
+    downstream = own_footprint(operator)
     if not isinstance(operator, _BARRIERS):
-        flows.add(above)
-    return flows
+        downstream.add(above)
+    return downstream
 
 
 def _segment(operator: Any) -> Footprint:

@@ -1,6 +1,6 @@
-"""Use a label or an index for a node whose labels are values, as in ``MERGE (n:$($label) {id: row.id})``.
+"""Use a label or an index for a node with dynamic labels, as in ``MERGE (n:$($label) {id: row.id})``.
 
-The executor chooses when it knows the labels. All predicates stay in the plan.
+The executor chooses at run time. All predicates stay in the plan.
 
 The rule does not apply to ``$any(...)``, or if the labels depend on something that is not bound yet.
 """

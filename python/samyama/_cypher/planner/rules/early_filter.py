@@ -1,4 +1,4 @@
-"""Test a predicate in the MATCH that binds its variables, even if the query writes it in a later clause.
+"""Push a predicate from a later clause down to the MATCH that binds its variables.
 
 ``MATCH (n:Person) WITH n WHERE n.id = 7`` then uses an index. Consecutive MATCH clauses also become one, so that the
 planner can begin at any of their nodes. Both give the same rows, because the order of filters and joins does not
@@ -71,7 +71,7 @@ _FUNCTIONS = (
 
 
 def apply(clauses: list[ast.Clause]) -> list[ast.Clause]:
-    """Returns equivalent clauses. The given ones are not changed."""
+    """Returns equivalent clauses without modifying the input."""
     result: list[ast.Clause] = []
     for clause in clauses:
         if result and _is_plain_match(last := result[-1]):
@@ -83,7 +83,7 @@ def apply(clauses: list[ast.Clause]) -> list[ast.Clause]:
                 )
                 continue
             if isinstance(clause, ast.Projection) and clause.where:
-                result[-1:] = _moved(last, clause)
+                result[-1:] = _push_down(last, clause)
                 continue
         result.append(clause)
     return result
@@ -144,7 +144,7 @@ def _can_merge(first: ast.Match, second: ast.Match) -> bool:
         [node for node in walk(clause) if isinstance(node, ast.RelationshipPattern)]
         for clause in (first, second)
     )
-    # A condition on each relationship of a path has to be bound before the search.
+    # A condition on each relationship of a path must be bound before the search.
     if any(rel.length for rel in second_rels):
         return False
     return all(
@@ -157,7 +157,7 @@ def _can_merge(first: ast.Match, second: ast.Match) -> bool:
     )
 
 
-def _moved(match: ast.Match, projection: ast.Projection) -> list[ast.Clause]:
+def _push_down(match: ast.Match, projection: ast.Projection) -> list[ast.Clause]:
     if (
         projection.skip
         or projection.limit
@@ -166,11 +166,11 @@ def _moved(match: ast.Match, projection: ast.Projection) -> list[ast.Clause]:
         return [match, projection]
     values = {item.name: item.expression for item in projection.items}
 
-    def inlined(node: ast.Node) -> ast.Node:
+    def inline(node: ast.Node) -> ast.Node:
         if isinstance(node, ast.Variable):
             return values.get(node.name, node)
         clone = copy(node)
-        return transform(clone, lambda part: None if part is clone else inlined(part))
+        return transform(clone, lambda part: None if part is clone else inline(part))
 
     early = conjuncts(match.where)
     late: list[ast.Expr] = []
@@ -178,7 +178,7 @@ def _moved(match: ast.Match, projection: ast.Projection) -> list[ast.Clause]:
         may_move = _is_pure if _keeps_every_row(match) and not late else _only_compares
         if (
             may_move(condition)
-            and isinstance(before := inlined(condition), ast.Expr)
+            and isinstance(before := inline(condition), ast.Expr)
             and may_move(before)
         ):
             early.append(before)

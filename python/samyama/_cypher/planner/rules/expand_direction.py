@@ -1,12 +1,12 @@
-"""Choose the next relationship of a pattern, and the end from which to follow it, so that there are few rows.
+"""Choose which relationship to expand next, and from which end, to minimize intermediate rows.
 
-Every order gives the same rows, because each relationship is followed in the end, and no step uses
-one that an earlier step has used. The order is:
+Every order gives the same rows, because each relationship is eventually expanded, and no step uses one that an earlier
+step has used. The order is:
 
 1. relationships that an earlier clause has bound,
 2. relationships between two bound nodes, which only filter,
-3. the others by their cost. It depends on the number of relationships for each node, and on the fraction of end nodes
-that satisfy their predicates.
+3. the others by cost, which depends on the average degree and on the fraction of end nodes that satisfy their
+   predicates.
 
 If a relationship is followed from its right end, its direction is reversed.
 
@@ -30,7 +30,7 @@ SHORTEST_COST = 50.0
 def cheapest(
     pending: Sequence[Relationship], bound: set[int], estimates: Estimates
 ) -> Relationship | None:
-    """Returns the relationship to follow next, or None if no bound node leads further."""
+    """Returns the next relationship to expand, or None if none is adjacent to a bound node."""
     best: tuple[float, Relationship] | None = None
     for relationship in pending:
         found = cost(relationship, bound, estimates)
@@ -40,7 +40,7 @@ def cheapest(
 
 
 def cost(relationship: Relationship, bound: set[int], estimates: Estimates) -> float | None:
-    """Returns the rows for each input row, or None if the relationship cannot be followed yet."""
+    """Returns the rows per input row, or None if the relationship cannot be followed yet."""
     left, right = relationship.left in bound, relationship.right in bound
     if relationship.is_bound:
         return -1.0
@@ -65,11 +65,11 @@ def _hop(relationship: Relationship, from_left: bool, estimates: Estimates) -> f
     # Rank by output rows. Rows that are produced and then filtered only break
     # ties.
     fan_out = estimates.fan_out(relationship, start)
-    return fan_out * estimates.share_at(relationship, end) + 0.01 * fan_out
+    return fan_out * estimates.step_selectivity(relationship, end) + 0.01 * fan_out
 
 
 def orient(relationship: Relationship, bound: set[int]) -> tuple[int, int, str]:
-    """Returns the slot where the step begins, the slot where it ends, and the direction in which it is followed."""
+    """Returns the step's start slot, end slot and direction."""
     if relationship.left in bound:
         return relationship.left, relationship.right, relationship.direction
     opposite = {"out": "in", "in": "out"}.get(relationship.direction, "both")

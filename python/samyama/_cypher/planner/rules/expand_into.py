@@ -1,4 +1,4 @@
-"""Search for a relationship directly between two nodes if both are bound, as for the last one of a cycle.
+"""Look up a relationship directly between two bound nodes, as when closing a cycle.
 
 Without the rule, the plan follows the relationships to all neighbours and drops those that are not
 the other node. With it, the operator knows where it must end. A single step then begins at the node

@@ -1,19 +1,19 @@
 """Hash-join two parts of a MATCH if an equality connects them.
 
-Without the rule, ``MATCH (a:A), (b:B) WHERE a.x = b.x`` looks at every pair of nodes. With it, each
-part is read once. The same holds for rows from earlier clauses, as in ``UNWIND $rows AS row MATCH
-(a:A {id: row.id})`` without an index on ``:A(id)``.
+Without the rule, ``MATCH (a:A), (b:B) WHERE a.x = b.x`` examines every pair of nodes. With it, each part is read once.
+The same holds for rows from earlier clauses, as in ``UNWIND $rows AS row MATCH (a:A {id: row.id})`` without an index on
+``:A(id)``.
 
-The rule also helps with a pattern between two selective ends, such as
-``(:A {id: 1})-->(m)<--(:B {id: 2})``. Followed from one end, it may have very many rows in the
-middle. So it is cut at a node into two parts, which are joined by the identity of that node.
+The rule also helps with a pattern between two selective ends, such as ``(:A {id: 1})-->(m)<--(:B {id: 2})``. Followed
+from one end, it may have many intermediate rows. So it is split at a node into two parts, which are joined by the
+identity of that node.
 
-This is correct because the parts have nothing in common but the equality. The right part uses no slot of the left
-one, so it can be read once and kept in memory. The executor reads it when the left side has returned its first row.
-An earlier clause that writes has finished by then, because an Eager separates the two if they can conflict. A null
-equals nothing, as with ``=``. A MATCH must not use a relationship twice, so the relationships of the two parts are
-compared after the join. If both parts qualify, the smaller one is the build side. A part whose key needs a variable of
-an earlier clause, as in ``a.x = b.x + offset``, cannot be kept, so the pattern begins with it.
+This is correct because the parts have nothing in common but the equality. The right part uses no slot of the left one,
+so it can be read once and kept in memory. The executor reads it when the left side has returned its first row. An
+earlier clause that writes has finished by then, because an Eager separates the two if they can conflict. A null equals
+nothing, as with ``=``. A MATCH must not use a relationship twice, so the relationships of the two parts are compared
+after the join. If both parts qualify, the smaller one is the build side. A part whose key needs a variable of an
+earlier clause, as in ``a.x = b.x + offset``, cannot be the build side, so the pattern begins with it.
 
 The rule does not apply
 
@@ -31,42 +31,42 @@ from dataclasses import dataclass
 from samyama._cypher import plan as p
 from samyama._cypher.planner.access import Access
 from samyama._cypher.planner.estimates import Estimates
-from samyama._cypher.planner.expressions import holds_subplan, slots_of
+from samyama._cypher.planner.expressions import has_subplan, slots_of
 from samyama._cypher.planner.query_graph import (
-    AT_THE_END,
+    DEFERRED_SLOT,
     Predicate,
     QueryGraph,
     Relationship,
     may_be_same,
 )
-from samyama._cypher.planner.rules.start_point import followed, parts
+from samyama._cypher.planner.rules.start_point import estimate_from, parts
 
 __all__ = [
-    "CUT_RELATIONSHIPS_MAX",
+    "SPLIT_RELATIONSHIPS_MAX",
     "Key",
     "Part",
     "can_compare",
-    "cut",
+    "find_split",
     "is_independent",
     "keys",
-    "part_around",
-    "probing_first",
-    "wins",
+    "find_component",
+    "probe_side_accesses",
+    "is_cheaper",
 ]
 
 #: The maximum estimated build-side rows if a plan without a join exists. More would spill to disk.
 ROWS_MAX = 500_000
 #: The cost of storing and probing a row, relative to streaming it.
-KEPT_COST = 2.0
-#: Larger patterns are not cut, because it takes too long to compare all cuts.
-CUT_RELATIONSHIPS_MAX = 12
+BUILD_COST = 2.0
+#: Larger patterns are not split, because comparing all split points takes too long.
+SPLIT_RELATIONSHIPS_MAX = 12
 #: With fewer rows than this, a join is not worth its cost.
 ROWS_MIN = 200.0
 
 
 @dataclass(slots=True)
 class Part:
-    """A connected part of the pattern that touches nothing that is bound."""
+    """A connected component of the pattern with no bound variables."""
 
     nodes: list[int]
     relationships: list[Relationship]
@@ -85,7 +85,7 @@ class Key:
     right: p.Expression
 
 
-def part_around(
+def find_component(
     start: set[int], graph: QueryGraph, pending: Sequence[Relationship], bound: set[int]
 ) -> Part | None:
     """Returns the part that contains these nodes, or None if it cannot be read on its own."""
@@ -113,14 +113,14 @@ def keys(predicates: Iterable[Predicate], part: Part, left: set[int]) -> list[Ke
     for predicate in predicates:
         match predicate.expression:
             case p.Comparison(operands=[one, other], operators=["="]):
-                if _is_of(one, left) and _is_of(other, part.slots):
+                if _depends_only_on(one, left) and _depends_only_on(other, part.slots):
                     found.append(Key(predicate, one, other))
-                elif _is_of(other, left) and _is_of(one, part.slots):
+                elif _depends_only_on(other, left) and _depends_only_on(one, part.slots):
                     found.append(Key(predicate, other, one))
     return found
 
 
-def probing_first(
+def probe_side_accesses(
     accesses: Sequence[Access], graph: QueryGraph, pending: Sequence[Relationship], bound: set[int]
 ) -> Sequence[Access]:
     """Excludes access paths in a part that can only be the build side of its join."""
@@ -151,60 +151,64 @@ def probing_first(
     ] or accesses
 
 
-def _is_of(expression: p.Expression, slots: set[int]) -> bool:
+def _depends_only_on(expression: p.Expression, slots: set[int]) -> bool:
     """Returns whether the expression can be computed from these slots, and needs at least one of them."""
     needed = slots_of(expression)
-    return bool(needed) and needed <= slots and not holds_subplan(expression)
+    return bool(needed) and needed <= slots and not has_subplan(expression)
 
 
-def wins(rows: float, nested: float, right_cost: float, right_rows: float) -> bool:
+def is_cheaper(rows: float, nested: float, right_cost: float, right_rows: float) -> bool:
     """Returns whether a hash join is cheaper than matching the part again for each row.
 
-    ``rows`` is the number of rows on the left, and ``nested`` the number of rows that the part
-    makes for each of them. On its own the part costs ``right_cost`` and returns ``right_rows``.
+    ``rows`` is the number of rows on the left, and ``nested`` the number of rows that the part produces for each of
+    them. On its own the part costs ``right_cost`` and returns ``right_rows``.
     """
     if rows * nested < ROWS_MIN:
         return False
-    return rows * nested > KEPT_COST * (right_cost + right_rows + rows)
+    return rows * nested > BUILD_COST * (right_cost + right_rows + rows)
 
 
-def cut(
+def find_split(
     graph: QueryGraph, accesses: Sequence[Access], estimates: Estimates
 ) -> tuple[Relationship, int] | None:
-    """Returns the relationship at which to cut the pattern, and the node at one end of it where it is cut off.
+    """Returns the relationship and the endpoint at which to split the pattern.
 
-    Returns None if the pattern should stay whole. ``accesses`` holds the access paths of the pattern, of which
-    nothing is bound yet.
+    Returns None if it should not be split. ``accesses`` holds the access paths; nothing is bound yet.
     """
     relationships = graph.relationships
     if len(relationships) < 2 or len(accesses) < 2:
         return None
-    unsplit_cost = min(followed(access, relationships, set(), estimates)[0] for access in accesses)
-    best, found = unsplit_cost / KEPT_COST, None
+    unsplit_cost = min(
+        estimate_from(access, relationships, set(), estimates)[0] for access in accesses
+    )
+    best, found = unsplit_cost / BUILD_COST, None
     if (
         unsplit_cost < ROWS_MIN
-        or part_around({graph.nodes[0]}, graph, relationships, set()) is None
+        or find_component({graph.nodes[0]}, graph, relationships, set()) is None
     ):
         return None
     for relationship in relationships:
         for node in (relationship.left, relationship.right):
-            cost = _cost_of_cut(relationship, node, graph, accesses, estimates)
+            cost = _split_cost(relationship, node, graph, accesses, estimates)
             if cost is not None and cost < best:
                 best, found = cost, (relationship, node)
     return found
 
 
-def _cost_of_cut(
+def _split_cost(
     relationship: Relationship,
     node: int,
     graph: QueryGraph,
     accesses: Sequence[Access],
     estimates: Estimates,
 ) -> float | None:
-    """Returns the cost of both parts and of their join, or None if the pattern cannot be cut here."""
+    """Returns the cost of both parts and of their join, or None if the pattern cannot be split here."""
     other = relationship.left if node == relationship.right else relationship.right
     rest = [r for r in graph.relationships if r is not relationship]
-    near, far = part_around({node}, graph, rest, set()), part_around({other}, graph, rest, set())
+    near, far = (
+        find_component({node}, graph, rest, set()),
+        find_component({other}, graph, rest, set()),
+    )
     if near is None or far is None or node in far.nodes or not near.relationships:
         return None
     far_relationships = [*far.relationships, relationship]
@@ -216,7 +220,7 @@ def _cost_of_cut(
     total, side_rows = 0.0, []
     for part, walked in ((near, near.relationships), (far, far_relationships)):
         candidates = [
-            followed(access, walked, set(), estimates)
+            estimate_from(access, walked, set(), estimates)
             for access in accesses
             if access.binds <= part.slots and access.cost >= 0
         ]
@@ -227,7 +231,7 @@ def _cost_of_cut(
         side_rows.append(rows)
     if min(side_rows) > ROWS_MAX:
         return None
-    return total + KEPT_COST * sum(side_rows)
+    return total + BUILD_COST * sum(side_rows)
 
 
 def can_compare(ours: Sequence[Relationship], others: Sequence[Relationship]) -> bool:
@@ -238,4 +242,4 @@ def can_compare(ours: Sequence[Relationship], others: Sequence[Relationship]) ->
 def is_independent(predicate: Predicate, part: Part) -> bool:
     """Returns whether the predicate needs only slots of the part."""
     needed = slots_of(predicate.expression)
-    return bool(needed) and needed <= part.slots and AT_THE_END not in predicate.needs
+    return bool(needed) and needed <= part.slots and DEFERRED_SLOT not in predicate.needs

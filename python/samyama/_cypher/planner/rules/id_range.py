@@ -1,7 +1,7 @@
 """Scan only a range of ids: ``id(n) >= $first AND id(n) < $end``.
 
-Scans return their ids in ascending order, and can begin at any. So a read in many partitions costs as much as one scan.
-The predicates stay as a filter above the scan, which therefore only has to return at least their rows.
+Scans return their ids in ascending order, and can start at any id, so a partitioned read costs no more than one scan.
+The predicates stay as a filter above the scan, which therefore may return extra rows.
 
 The rule applies only to bounds that are parameters or literals.
 """
@@ -17,16 +17,16 @@ from samyama._cypher import plan as p
 from samyama._cypher.planner.access import Access
 from samyama._cypher.planner.query_graph import Predicate
 
-__all__ = ["bounds_of", "narrowed"]
+__all__ = ["bounds_of", "restrict_scan"]
 
 #: The estimated selectivity of one bound.
-BOUND_SHARE = 0.3
+BOUND_SELECTIVITY = 0.3
 _CONSTANTS = (p.Parameter, p.AutoParameter, p.Literal)
 _SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.RelationshipScan)
 
 
 def bounds_of(slot: int, predicates: Sequence[Predicate]) -> p.IdBounds | None:
-    """Returns the bounds that the predicates give to the id of a node or relationship, if they give any."""
+    """Returns the predicates' bounds on an entity's id, if any."""
     id_call = p.Function("id", [p.Slot(slot)])
     lower = upper = None
     for predicate in predicates:
@@ -46,8 +46,8 @@ def bounds_of(slot: int, predicates: Sequence[Predicate]) -> p.IdBounds | None:
     return None if lower is None and upper is None else p.IdBounds(lower, upper)
 
 
-def narrowed(scan: Access, ids: p.IdBounds | None) -> Access:
-    """Returns a scan that keeps within the bounds."""
+def restrict_scan(scan: Access, ids: p.IdBounds | None) -> Access:
+    """Returns a scan restricted to the bounds."""
     if ids is None:
         return scan
 
@@ -56,6 +56,6 @@ def narrowed(scan: Access, ids: p.IdBounds | None) -> Access:
         assert isinstance(operator, _SCANS), "only scans have bounds"
         return msgspec.structs.replace(operator, ids=ids)
 
-    share = BOUND_SHARE ** sum(bound is not None for bound in (ids.lower, ids.upper))
-    # A cost of 1 would say that the scan finds a single row.
-    return replace(scan, cost=max(min(scan.cost, 2.0), scan.cost * share), build=build)
+    selectivity = BOUND_SELECTIVITY ** sum(bound is not None for bound in (ids.lower, ids.upper))
+    # A cost of 1 would imply that the scan finds a single row.
+    return replace(scan, cost=max(min(scan.cost, 2.0), scan.cost * selectivity), build=build)

@@ -1,19 +1,19 @@
-"""Read a range of an index in the order of ORDER BY, and stop when LIMIT has its rows.
+"""Use index order for ORDER BY, and stop once the LIMIT is reached.
 
 ``MATCH (m:Message) WHERE m.date < $now RETURN m ORDER BY m.date DESC LIMIT 20`` then reads about
 twenty nodes, however many are in the range.
 
-The sort stays in the plan, and learns that its rows come in the order of its first key. It stops
-when it has enough rows and that key changes. This is correct because an index has the same order as
-ORDER BY, and because filters, projections and expansions keep the order of their input.
+The sort stays in the plan, marked as presorted on its first key. It stops when it has enough rows and that key changes.
+This is correct because an index has the same order as ORDER BY, and because filters, projections and expansions keep
+the order of their input.
 
-A lone ``min`` or ``max`` of the property reads the index in the same way, up to the first row. The
-scan of a label becomes that of an index if nodes without the property do not matter.
+A lone ``min`` or ``max`` of the property reads the index in the same way, up to the first row. A label scan becomes an
+index scan if nodes without the property do not matter.
 
 The rule does not apply
 
 - without a LIMIT,
-- if the first key of the order is not the property of the range,
+- if the first sort key is not the indexed property,
 - to an index on several properties,
 - if the seek runs for several rows, because the order restarts for each.
 """
@@ -35,24 +35,24 @@ __all__ = ["apply"]
 def apply(operator: Any, context: Context) -> Any:
     """Returns the new operator, or None if the rule does not apply."""
     if isinstance(operator, p.Aggregation):
-        return _extreme(operator, context.catalog)
-    return _presorted(operator, context)
+        return _rewrite_min_max(operator, context.catalog)
+    return _rewrite_sort(operator, context)
 
 
-def _presorted(operator: p.Operator, context: Context) -> p.Operator | None:
+def _rewrite_sort(operator: p.Operator, context: Context) -> p.Operator | None:
     """Returns the new operator for a sort, or for the limit above it, or None if the rule does not apply."""
     if isinstance(operator, p.Limit | p.Skip | p.Projection):
-        below = _presorted(operator.input, context)
+        below = _rewrite_sort(operator.input, context)
         return below and replace(operator, input=below)
     if not isinstance(operator, p.Sort) or operator.limit is None or operator.presorted:
         return None
-    below = _ordered(
+    below = _use_index_order(
         operator.input, operator.keys[0], operator.descending[0], context.catalog, skips_nulls=False
     )
     return below and replace(operator, input=below, presorted=True)
 
 
-def _extreme(aggregation: p.Aggregation, catalog: Catalog) -> p.Operator | None:
+def _rewrite_min_max(aggregation: p.Aggregation, catalog: Catalog) -> p.Operator | None:
     """Returns the aggregation with only the first row of each seek, or None if the rule does not apply."""
     if [aggregate.function for aggregate in aggregation.aggregates] not in (["min"], ["max"]):
         return None
@@ -62,8 +62,8 @@ def _extreme(aggregation: p.Aggregation, catalog: Catalog) -> p.Operator | None:
         [inner, aggregation.keys]
     ):
         return None
-    # With keys, a group of nodes without the property is a row too.
-    ordered = _ordered(
+    # With grouping keys, a group of nodes that lack the property still produces a row.
+    ordered = _use_index_order(
         inner,
         extreme.arguments[0],
         extreme.function == "max",
@@ -83,7 +83,7 @@ def _split(operator: p.Operator) -> tuple[p.Operator, p.Operator]:
     return outer, replace(operator, input=inner)
 
 
-def _ordered(
+def _use_index_order(
     operator: Any, key: p.Expression, descending: bool, catalog: Catalog, *, skips_nulls: bool
 ) -> p.Operator | None:
     """Returns the operator with its rows in the order of ``key``, or None if no index gives that order."""
@@ -117,7 +117,7 @@ def _ordered(
     skips_nulls |= isinstance(operator, p.Filter) and operator.predicate == p.Unary(
         "is_not_null", key
     )
-    below = _ordered(operator.input, key, descending, catalog, skips_nulls=skips_nulls)
+    below = _use_index_order(operator.input, key, descending, catalog, skips_nulls=skips_nulls)
     return below and replace(operator, input=below)
 
 

@@ -1,12 +1,12 @@
 """Use an index to find the nodes or relationships that satisfy predicates, instead of testing each one.
 
-The predicates must require equality or IN for the first keys of the index. If a key is left, it can have STARTS WITH,
-a lower and an upper bound, or IS NOT NULL. Several equalities of one key that are joined by OR or by ``any()`` count
-as IN. These predicates are removed from the plan. The index returns exactly the entities that satisfy them under
-Cypher's comparison; null and values that cannot be compared are not found.
+The predicates must require equality or IN for the first keys of the index. The next key can have STARTS WITH, a lower
+and an upper bound, or IS NOT NULL. Several equalities of one key that are joined by OR or by ``any()`` count as IN.
+These predicates are removed from the plan. The index returns exactly the entities that satisfy them under Cypher's
+comparison; null and values that cannot be compared are not found.
 
 A text index also serves CONTAINS and ENDS WITH, and any index on one key serves ``point.distance`` and
-``point.withinBBox``. They only narrow the entities down, so these predicates stay in the plan.
+``point.withinBBox``. These lookups can return false positives, so these predicates stay in the plan.
 
 The rule does not apply
 
@@ -35,11 +35,11 @@ __all__ = ["node_seeks", "property_test", "relationship_seeks"]
 #: The kinds of indexes that are ordered.
 ORDERED = ("range", "text", "point")
 #: Default selectivities: of one bound, of two bounds, and of a prefix or substring.
-RANGE_SHARE, BETWEEN_SHARE, PREFIX_SHARE = 0.3, 0.1, 0.1
-#: Reading a whole index costs this much for each entity, compared with the scan of a label.
+RANGE_SELECTIVITY, BETWEEN_SELECTIVITY, PREFIX_SELECTIVITY = 0.3, 0.1, 0.1
+#: The per-entity cost of a full index scan, relative to a label scan.
 WHOLE_INDEX_COST = 3.0
 #: The bound that a comparison sets, and whether the value itself is included.
-COMPARED = {
+BOUNDS = {
     "<": ("upper", False),
     "<=": ("upper", True),
     ">": ("lower", False),
@@ -49,7 +49,12 @@ COMPARED = {
 MIRRORED = {"<": ">", "<=": ">=", ">": "<", ">=": "<=", "=": "="}
 
 #: The kind of index lookup for each operator.
-ASKED = {"in": "in", "starts_with": "prefix", "contains": "fragment", "ends_with": "fragment"}
+LOOKUP_KINDS = {
+    "in": "in",
+    "starts_with": "prefix",
+    "contains": "fragment",
+    "ends_with": "fragment",
+}
 
 #: Takes the values to search for, and returns the function that adds the seek to an input operator.
 _Make = Callable[..., Callable[[p.Operator], p.Operator]]
@@ -69,7 +74,7 @@ def node_seeks(
     ``label`` is the predicate that requires the label, and ``name`` is the label.
     """
 
-    def maker(index: IndexInfo) -> _Make:
+    def seek_factory(index: IndexInfo) -> _Make:
         def make(equal: list[p.Expression], **more: Any) -> Callable[[p.Operator], p.Operator]:
             return lambda source: p.NodeIndexSeek(
                 input=source, slot=slot, label=name, keys=index.keys, equal=equal, **more
@@ -78,10 +83,10 @@ def node_seeks(
         return make
 
     found = [
-        _access(context, {slot}, slot, index, [label], predicates, bound, maker(index))
+        _access(context, {slot}, slot, index, [label], predicates, bound, seek_factory(index))
         for index in _indexes(context.catalog, "node", name, hint)
     ]
-    return _hinted(found, hint)
+    return _candidate_seeks(found, hint)
 
 
 def relationship_seeks(
@@ -94,7 +99,7 @@ def relationship_seeks(
     """Returns the seeks for a relationship of one type. They bind the relationship and its two nodes."""
     (name,) = relationship.types
 
-    def maker(index: IndexInfo) -> _Make:
+    def seek_factory(index: IndexInfo) -> _Make:
         def make(equal: list[p.Expression], **more: Any) -> Callable[[p.Operator], p.Operator]:
             return lambda source: p.RelationshipIndexSeek(
                 input=source,
@@ -112,16 +117,16 @@ def relationship_seeks(
 
     slot, binds = relationship.slot, {relationship.slot, relationship.left, relationship.right}
     found = [
-        _access(context, binds, slot, index, [], predicates, bound, maker(index))
+        _access(context, binds, slot, index, [], predicates, bound, seek_factory(index))
         for index in _indexes(context.catalog, "relationship", name, hint)
     ]
-    seeks = _hinted(found, hint)
+    seeks = _candidate_seeks(found, hint)
     for seek in seeks:
         seek.relationship, seek.single = relationship, False
     return seeks
 
 
-def _hinted(found: list[Access | None], hint: ast.Hint | None) -> list[Access]:
+def _candidate_seeks(found: list[Access | None], hint: ast.Hint | None) -> list[Access]:
     """Returns the seeks that are possible. If there is a hint, they get the cost ``HINTED``."""
     seeks = [seek for seek in found if seek is not None]
     for seek in seeks if hint is not None else ():
@@ -152,7 +157,7 @@ def _access(
     bound: set[int],
     make: _Make,
 ) -> Access | None:
-    """Returns the seek in one index, or None if the predicates do not fit it."""
+    """Returns the seek in one index, or None if the predicates do not match it."""
     tests = [
         (q, *test)
         for q in predicates
@@ -173,9 +178,9 @@ def _access(
         operator, predicate, value = min(found, key=lambda candidate: candidate[0] == "in")
         covers.append(predicate)
         if operator == "in":
-            # The length of a list is mostly unknown, and a seek is never much slower than a scan.
+            # The length of a list is usually unknown, and a seek is never much slower than a scan.
             rows_per_key = min(
-                rows_per_key * list_length(value), max(rows_per_key, rows * RANGE_SHARE)
+                rows_per_key * list_length(value), max(rows_per_key, rows * RANGE_SELECTIVITY)
             )
             if len(index.keys) == 1:
                 return Access(binds, rows_per_key, covers, False, make([], in_list=value))
@@ -198,37 +203,37 @@ def _access(
     key_tests = [
         (q, operator, value) for q, key, operator, value in tests if key == index.keys[len(equal)]
     ]
-    share, covered, fields = _narrowed(index, key_tests)
+    selectivity, covered, fields = _range_conditions(index, key_tests)
     return Access(
         binds,
-        (rows_per_key if equal else rows) * share,
+        (rows_per_key if equal else rows) * selectivity,
         covers + covered,
         False,
         _for_each(lists, make(equal, **fields)),
     )
 
 
-def _narrowed(
+def _range_conditions(
     index: IndexInfo, tests: list[tuple[Predicate, str, p.Expression]]
 ) -> tuple[float, list[Predicate], dict[str, object]]:
-    """Uses the tests of the first key without an equality.
+    """Applies the predicates on the first key that has no equality.
 
-    Returns the fraction of entries, what is covered, and fields of the seek.
+    Returns the selectivity, the covered predicates, and the seek's fields.
     """
     first = {operator: (q, value) for q, operator, value in reversed(tests)}
     if "prefix" in first:
-        return PREFIX_SHARE, [first["prefix"][0]], {"prefix": first["prefix"][1]}
+        return PREFIX_SELECTIVITY, [first["prefix"][0]], {"prefix": first["prefix"][1]}
     for name in ("area", "fragment") if index.kind == "text" else ("area",):
         if name in first and len(index.keys) == 1:
-            return PREFIX_SHARE, [], {name: first[name][1]}
+            return PREFIX_SELECTIVITY, [], {name: first[name][1]}
     bounds: dict[str, object] = {}
     covers = []
     for q, operator, value in tests:
-        if operator in COMPARED and COMPARED[operator][0] not in bounds:
-            side, included = COMPARED[operator]
+        if operator in BOUNDS and BOUNDS[operator][0] not in bounds:
+            side, included = BOUNDS[operator]
             bounds |= {side: value, f"{side}_included": included}
             covers.append(q)
-    return (WHOLE_INDEX_COST, RANGE_SHARE, BETWEEN_SHARE)[len(covers)], covers, bounds
+    return (WHOLE_INDEX_COST, RANGE_SELECTIVITY, BETWEEN_SELECTIVITY)[len(covers)], covers, bounds
 
 
 def _for_each(
@@ -279,10 +284,10 @@ def property_test(expression: p.Expression, slot: int) -> tuple[str, str, p.Expr
             return key, operator, right
         if (key := key_of(right)) is not None and slot not in slots_of(left):
             return key, MIRRORED[operator], left
-    if isinstance(expression, p.Binary) and expression.operator in ASKED:
+    if isinstance(expression, p.Binary) and expression.operator in LOOKUP_KINDS:
         key = key_of(expression.left)
         if key is not None and slot not in slots_of(expression.right):
-            return key, ASKED[expression.operator], expression.right
+            return key, LOOKUP_KINDS[expression.operator], expression.right
     if (
         isinstance(expression, p.Quantifier)
         and expression.kind == "any"

@@ -1,17 +1,16 @@
-"""Compute columns only for the rows that ORDER BY ... LIMIT leaves, unless the order needs them.
+"""Defer computing columns until after ORDER BY ... LIMIT, unless they are sort keys.
 
-``MATCH (n:Article) RETURN n.title, n.text ORDER BY n.date LIMIT 20`` fetches twenty values instead of
-all. The columns that the order does not use are computed above the sort, and above SKIP.
+``MATCH (n:Article) RETURN n.title, n.text ORDER BY n.date LIMIT 20`` fetches twenty values instead of all. The columns
+that the sort does not use are computed above the sort, and above SKIP.
 
-This is correct because the sort keeps the whole row, so the columns have the same values afterwards.
-If a column cannot be computed for a row that is cut off, the query does not fail any more. Neo4j
-does the same.
+This is correct because the sort keeps the whole row, so the columns have the same values afterwards. An error in a
+column of a discarded row no longer fails the query. Neo4j does the same.
 
 The rule does not apply
 
-- without a LIMIT, because then every row is left,
-- to columns that the order uses,
-- to random columns, and to those that depend on the position of LOAD CSV.
+- without a LIMIT, because then no row is discarded,
+- to columns that the sort uses,
+- to random columns, and to those that depend on the LOAD CSV position.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ def apply(operator: p.Limit | p.Sort, _: Context) -> p.Operator | None:
     while isinstance(at, p.Limit | p.Skip | p.Projection):
         above.append(at)
         at = at.input
-    split = _divided(at) if isinstance(at, p.Sort) else None
+    split = _split_projection(at) if isinstance(at, p.Sort) else None
     if split is None:
         return None
     below, late = split
@@ -50,8 +49,8 @@ def apply(operator: p.Limit | p.Sort, _: Context) -> p.Operator | None:
     return result
 
 
-def _divided(sort: p.Sort) -> tuple[p.Operator, p.Projection] | None:
-    """Divides the projection below a sort into what stays below it, and what can be computed above it."""
+def _split_projection(sort: p.Sort) -> tuple[p.Operator, p.Projection] | None:
+    """Splits the projection below a sort into required and deferrable columns."""
     projection = sort.input
     if sort.limit is None or not isinstance(projection, p.Projection):
         return None

@@ -1,4 +1,4 @@
-"""Choose the first rows of ORDER BY ... LIMIT before an OPTIONAL MATCH instead of after it.
+"""Push ORDER BY ... LIMIT below an OPTIONAL MATCH.
 
 This is correct because an optional match returns at least one row for each input row, in the same order. If the order
 depends only on variables bound before the optional match, its first k rows come from its first k input rows. The sort
@@ -9,8 +9,8 @@ The rule does not apply
 
 - if a sort key uses something that the optional match binds,
 - if a sort key is random,
-- if the optional match could fail for a row that is now cut off. Only simple tests of properties
-  are known to be safe.
+- if the optional match could fail for a row that is now discarded. Only simple tests of properties are known to be
+  safe.
 """
 
 from __future__ import annotations
@@ -54,14 +54,14 @@ def apply(
 ) -> p.Operator | None:
     """Returns the new operator for a sort, or for the limit above it, or None if the rule does not apply."""
     if isinstance(operator, p.Sort):
-        return _below(operator)
+        return _push_down(operator)
     if not isinstance(operator.input, p.Skip | p.Projection | p.Sort):
         return None
     inner = apply(operator.input, context)
     return None if inner is None else msgspec.structs.replace(operator, input=inner)
 
 
-def _below(sort: p.Sort) -> p.Operator | None:
+def _push_down(sort: p.Sort) -> p.Operator | None:
     if sort.limit is None:
         return None
     keys = sort.keys
@@ -76,24 +76,24 @@ def _below(sort: p.Sort) -> p.Operator | None:
         return None
     if slots_read(keys) & (set(at.slots) | slots_written(at.right)) or is_volatile(keys):
         return None
-    cut = p.Sort(input=at.input, keys=keys, descending=sort.descending, limit=sort.limit)
-    below: p.Operator = msgspec.structs.replace(at, input=cut)
+    limited = p.Sort(input=at.input, keys=keys, descending=sort.descending, limit=sort.limit)
+    below: p.Operator = msgspec.structs.replace(at, input=limited)
     for projection in reversed(above):
         below = msgspec.structs.replace(projection, input=below)
     return msgspec.structs.replace(sort, input=below)
 
 
-def _substitute_slots(key: p.Expression, made: dict[int, p.Expression]) -> p.Expression:
+def _substitute_slots(key: p.Expression, projected: dict[int, p.Expression]) -> p.Expression:
     """Returns a sort key as it was before a projection, by replacing slots with their expressions.
 
     Only slots and properties are replaced. A larger expression that uses the projection's slots
     disables the rule.
     """
     if isinstance(key, p.Slot):
-        return made.get(key.slot, key)
+        return projected.get(key.slot, key)
     if isinstance(key, p.Property):
-        return p.Property(_substitute_slots(key.entity, made), key.key)
-    if slots_read(key) & made.keys():
+        return p.Property(_substitute_slots(key.entity, projected), key.key)
+    if slots_read(key) & projected.keys():
         # A random key disables the rule, so the sort stays where it is.
         return p.Function("rand", [])
     return key

@@ -1,13 +1,12 @@
-"""Compute the part of a predicate that does not depend on the scanned nodes once, not for each node.
+"""Cache predicate subexpressions that do not depend on the scanned node.
 
-In ``UNWIND $days AS i MATCH (n) WHERE n.day = toString(i)`` the string is the same for all nodes that are compared
-with one ``i``. The rule gives it a slot. The first node for which the predicate is tested computes the value, and the
-others find it there. Before each scan the slot is set to null. A part that uses no variable at all, such as
-``date('2024-01-01')``, is computed once for the statement.
+In ``UNWIND $days AS i MATCH (n) WHERE n.day = toString(i)`` the string is the same for all nodes that are compared with
+one ``i``. The rule gives it a slot. The first node for which the predicate is tested computes the value, and the others
+reuse it. Before each scan the slot is set to null. A part that uses no variable at all, such as ``date('2024-01-01')``,
+is computed once for the statement.
 
-This is correct because nothing that the value depends on changes while the scan runs. If there is
-no node, or another predicate is false for all of them, the value is not computed, as before. So it
-cannot fail either.
+This is correct because nothing that the value depends on changes while the scan runs. If there is no node, or another
+predicate is false for all of them, the value is not computed, as before. The rule therefore introduces no errors.
 
 The rule does not apply
 
@@ -27,7 +26,7 @@ from samyama._cypher.planner.slots import is_volatile, slots_read
 
 __all__ = ["constants", "parts"]
 
-#: Expressions that are worth a slot.
+#: Expressions that are worth caching.
 _COSTLY = (
     p.Function,
     p.ListLiteral,
@@ -49,17 +48,19 @@ def parts(
     ``changing`` holds the slots that the scan writes.
     """
     slots: list[int] = []
-    rewritten: p.Expression = _kept(context, predicate, changing, slots)
+    rewritten: p.Expression = _cache_invariants(context, predicate, changing, slots)
     return rewritten, slots
 
 
 def constants(context: Context, predicate: p.Expression) -> p.Expression:
     """Returns the predicate with slots for those parts that have one value in the whole statement."""
-    rewritten: p.Expression = _kept(context, predicate, None, [])
+    rewritten: p.Expression = _cache_invariants(context, predicate, None, [])
     return rewritten
 
 
-def _kept(context: Context, expression: Any, changing: set[int] | None, slots: list[int]) -> Any:
+def _cache_invariants(
+    context: Context, expression: Any, changing: set[int] | None, slots: list[int]
+) -> Any:
     """Replaces the largest possible parts. Without ``changing``, only constants are replaced."""
     if isinstance(expression, _LEAVES) or isinstance(getattr(expression, "entity", None), p.Slot):
         return expression
@@ -93,4 +94,4 @@ def _kept(context: Context, expression: Any, changing: set[int] | None, slots: l
 
 def _part(context: Context, value: Any, changing: set[int] | None, slots: list[int]) -> Any:
     is_expression = isinstance(value, p.Node_) and not isinstance(value, p.LabelExpression)
-    return _kept(context, value, changing, slots) if is_expression else value
+    return _cache_invariants(context, value, changing, slots) if is_expression else value

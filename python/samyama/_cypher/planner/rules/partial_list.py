@@ -1,11 +1,11 @@
-"""Do not collect a whole list from a subquery if only its beginning or its length is used.
+"""Avoid collecting a subquery's whole list if only a prefix or its length is used.
 
 ``head([(a)-->(b) | b])`` stops at the first relationship, and so do ``[...][0]`` and ``[...][..1]``.
 Generated queries, such as those of GraphQL libraries, read single neighbours in this way.
 ``size([(a)-->(b) | b])`` counts the rows, which for a single relationship is the degree of the node.
 
-This is correct because a list has the rows of its subquery in their order. As under LIMIT, a row that
-is not needed cannot make the query fail any more.
+This is correct because a list preserves its subquery's row order. As under LIMIT, a row that is not needed can no
+longer fail the query.
 
 The rule does not apply if a position is computed. A negative position counts from the end, so it sets no limit.
 """
@@ -19,9 +19,9 @@ from samyama._cypher.parser.expressions import IS_TYPE
 
 __all__ = ["apply"]
 
-_GIVEN = (p.Literal, p.Parameter, p.AutoParameter)
+_SIMPLE_VALUES = (p.Literal, p.Parameter, p.AutoParameter)
 #: Expressions that cannot fail.
-_PLAIN = (p.Slot, p.PathBuild, *_GIVEN)
+_PLAIN = (p.Slot, p.PathBuild, *_SIMPLE_VALUES)
 _NO_LIMIT = p.Literal(2**63 - 1)
 
 
@@ -38,19 +38,19 @@ def apply(expression: p.Expression) -> p.Expression | None:
             first = replace(subplan, input=p.Limit(subplan.input, p.Literal(1)))
             return replace(expression, arguments=[first])
         case p.Index(container=p.Subplan(kind="collect") as subplan, index=index):
-            limited = _limited(subplan, [index], p.Binary("add", index, p.Literal(1)))
+            limited = _add_limit(subplan, [index], p.Binary("add", index, p.Literal(1)))
             return limited and replace(expression, container=limited)
         case p.Slice(list=p.Subplan(kind="collect") as subplan, start=start, end=end) if end:
-            limited = _limited(subplan, [bound for bound in (start, end) if bound], end)
+            limited = _add_limit(subplan, [bound for bound in (start, end) if bound], end)
             return limited and replace(expression, list=limited)
     return None
 
 
-def _limited(
+def _add_limit(
     subplan: p.Subplan, positions: list[p.Expression], count: p.Expression
 ) -> p.Subplan | None:
     """Returns a subplan that stops after ``count`` rows if all positions count from the beginning."""
-    if not all(isinstance(position, _GIVEN) for position in positions):
+    if not all(isinstance(position, _SIMPLE_VALUES) for position in positions):
         return None
     tests: list[p.Expression] = []
     for position in positions:

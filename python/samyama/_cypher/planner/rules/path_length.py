@@ -1,7 +1,7 @@
-"""Do not build a named path if nothing but its length is used.
+"""Do not build a named path if only its length is used.
 
-Building a path takes time in proportion to its length, so ``max(length(p))`` along a chain would be quadratic. The slot
-of the path gets its length instead. A list that nothing reads but ``size()`` is not reversed either.
+Building a path takes linear time, so ``max(length(p))`` along a chain would be quadratic. The slot of the path gets its
+length instead. A list that only ``size()`` reads is not reversed either.
 
 The rule does not apply if anything else uses the path, or if it has a fixed length.
 """
@@ -16,14 +16,14 @@ from msgspec.structs import replace
 
 from samyama._cypher import plan as p
 from samyama._cypher.planner.slots import slot_uses
-from samyama._cypher.planner.trees import parts_of, transformed
+from samyama._cypher.planner.trees import transform_plan, walk_plan
 
 __all__ = ["apply"]
 
 
 def apply(root: p.ProduceResults) -> p.ProduceResults:
     """Returns the plan of a whole statement with lengths instead of such paths."""
-    parts = list(parts_of(root))
+    parts = list(walk_plan(root))
     lists = {
         node.relationships
         for node in parts
@@ -42,7 +42,7 @@ def apply(root: p.ProduceResults) -> p.ProduceResults:
         if lists & set(_path_parts(node)) and uses[node.slots[0]] == 1
     }
 
-    def measured(part: Any) -> Any:
+    def use_length(part: Any) -> Any:
         if (slot := _measured_slot(part)) is not None and slot in paths:
             return p.Slot(slot)
         if (slots := _path_parts(part)) and part.slots[0] in paths:
@@ -53,7 +53,7 @@ def apply(root: p.ProduceResults) -> p.ProduceResults:
             return replace(part, expressions=[reduce(lambda a, b: p.Binary("add", a, b), lengths)])
         return part
 
-    def unreversed(part: Any) -> Any:
+    def drop_reverse(part: Any) -> Any:
         match part:
             # The search writes the slot, and the projection reads and writes it.
             case p.Projection(
@@ -64,11 +64,11 @@ def apply(root: p.ProduceResults) -> p.ProduceResults:
         return part
 
     if paths:
-        root = transformed(root, measured)
+        root = transform_plan(root, use_length)
         uses = _other_uses(root)
     return (
-        transformed(root, unreversed)
-        if any(unreversed(node) is not node for node in parts)
+        transform_plan(root, drop_reverse)
+        if any(drop_reverse(node) is not node for node in parts)
         else root
     )
 
@@ -94,9 +94,9 @@ def _measured_slot(part: Any) -> int | None:
 
 
 def _other_uses(root: p.Operator) -> Counter[int]:
-    """Counts the occurrences of each slot, without those that only measure its value or pass it on."""
+    """Counts the uses of each slot, except those that only take its length or forward it."""
     uses = slot_uses(root)
-    for part in parts_of(root):
+    for part in walk_plan(root):
         if (slot := _measured_slot(part)) is not None:
             uses[slot] -= 1
         uses.subtract(

@@ -1,13 +1,12 @@
 """Push predicates on a path down into the search for it.
 
-That is possible for predicates about single relationships and about the length.
-``all(r IN relationships(p) WHERE ...)`` is true for a path exactly if the condition is true for
-each relationship. So the search ignores the other relationships.
-``any(...)`` and ``single(...)`` require at least one such relationship, and
-``length(p) < 5`` limits the search.
+That is possible for predicates on single relationships and on the length. ``all(r IN relationships(p) WHERE ...)`` is
+true for a path if and only if the condition is true for each relationship. So the search ignores the other
+relationships. ``any(...)`` and ``single(...)`` require at least one such relationship, and ``length(p) < 5`` limits the
+search.
 
-All other predicates are tested on whole paths. So are these, once more, if the search finds only a
-part of the path.
+All other predicates are tested on whole paths. Pushed-down predicates are rechecked if the search finds only a part of
+the path.
 """
 
 from __future__ import annotations
@@ -22,14 +21,14 @@ from samyama._cypher.planner.context import Context
 from samyama._cypher.planner.expressions import slots_of
 from samyama._cypher.planner.query_graph import Predicate, QueryGraph, Relationship
 
-__all__ = ["Guide", "guide"]
+__all__ = ["Pushdown", "push_down"]
 
 #: The equivalent operator when a comparison's operands are swapped.
-_TURNED = {">": "<", ">=": "<=", "=": "="}
+_MIRRORED = {">": "<", ">=": "<=", "=": "="}
 
 
 @dataclass(slots=True)
-class Guide:
+class Pushdown:
     """The conditions that a search can use."""
 
     #: Conditions on every relationship of the path, which is held in the slot ``hop``.
@@ -43,32 +42,32 @@ class Guide:
     elements: list[tuple[int, p.Quantifier]] = field(default_factory=list)
 
 
-def guide(
+def push_down(
     context: Context,
     graph: QueryGraph,
     relationship: Relationship,
     bound: set[int],
-) -> Guide:
+) -> Pushdown:
     """Reads the predicates on a path, and removes those from the graph that the search fully enforces.
 
     A predicate is used only if it needs no other slot that is not bound yet.
     """
     if "path_predicates" in context.without:
-        return Guide(hop=relationship.hop)
+        return Pushdown(hop=relationship.hop)
     paths = {slot for slot, slots in graph.paths if relationship.slot in slots}
     longer = {slot for slot, slots in graph.paths if len(slots) > 3}
     local_slots = {*paths, relationship.slot, *relationship.groups.values()}
     predicates = [
         candidate
-        for candidate in graph.predicates.about(local_slots)
+        for candidate in graph.predicates.using(local_slots)
         if candidate.needs & local_slots and candidate.needs <= bound | local_slots
     ]
     if not predicates:
-        return Guide(hop=relationship.hop)
+        return Pushdown(hop=relationship.hop)
     hop = relationship.hop if relationship.hop is not None else context.new_slot()
-    found = Guide(hop=hop)
+    found = Pushdown(hop=hop)
     for predicate in predicates:
-        match _positive(predicate.expression, context):
+        match _as_quantifier(predicate.expression, context):
             case p.Quantifier(kind="all" | "none", list=p.Slot(slot=slot)) as quantifier if (
                 slot in relationship.groups.values()
                 and not slots_of(quantifier.predicate) & local_slots
@@ -90,8 +89,8 @@ def guide(
                 if predicate.needs & longer:
                     continue
                 graph.predicates.remove(predicate)
-                # A condition on nodes(p) is also about the single node of a path without
-                # relationships, which the search does not test.
+                # A condition on nodes(p) also applies to the only node of a zero-length path, which the search does not
+                # test.
                 if len(parts) > 1 and (relationship.length or (1, 1))[0] == 0:
                     first = replace(test, list=p.ListLiteral([p.Slot(relationship.left)]))
                     graph.predicates.append(Predicate(first, {relationship.left}))
@@ -100,12 +99,12 @@ def guide(
     return found
 
 
-def _positive(condition: p.Expression, context: Context) -> p.Expression:
-    """Writes ``NOT any(...)``, ``x IN list`` and its negation as quantifiers."""
+def _as_quantifier(condition: p.Expression, context: Context) -> p.Expression:
+    """Rewrites ``NOT any(...)``, ``x IN list`` and its negation as quantifiers."""
     match condition:
         case p.Unary(operator="not", operand=operand):
             if (
-                isinstance(inner := _positive(operand, context), p.Quantifier)
+                isinstance(inner := _as_quantifier(operand, context), p.Quantifier)
                 and inner.kind == "any"
             ):
                 return replace(inner, kind="none")
@@ -157,8 +156,8 @@ def _bounds(
     found: list[p.Expression] = []
     pairs = zip(comparison.operands, comparison.operands[1:], comparison.operators, strict=False)
     for left, right, operator in pairs:
-        if operator in _TURNED and is_length(right):
-            left, right, operator = right, left, _TURNED[operator]  # type: ignore[assignment]
+        if operator in _MIRRORED and is_length(right):
+            left, right, operator = right, left, _MIRRORED[operator]  # type: ignore[assignment]
         if operator in ("<", "<=", "=") and is_length(left) and not slots_of(right) & own:
             found.append(right)
     return found

@@ -1,10 +1,10 @@
-"""Search a quantified path pattern of one relationship as a path of variable length.
+"""Rewrite a single-relationship quantified path pattern as a variable-length path.
 
 ``(a) (()-[r:R]->() WHERE r.x > 0){1,3} (b)`` means the same as ``(a)-[r:R WHERE r.x > 0]->{1,3}(b)``.
 The search for the second form keeps no lists for unfinished paths, and ``pruned_search`` applies to it.
 
-The rule does not apply if the pattern has more than one relationship, or if one of its nodes has a
-name or a condition, or to other paths than trails.
+The rule does not apply if the pattern has more than one relationship, or if one of its nodes has a name or a condition,
+or to paths other than trails.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def _plain(
         node.variable or node.labels or node.properties or node.where for node in part.path.nodes
     ):
         return part
-    # The values of a property map could read the relationship, which only a WHERE can do after the change.
+    # A property map could refer to the relationship, which only WHERE can do after the rewrite.
     if (step.where and part.where) or (step.variable and step.properties):
         return part
     return replace(step, length=(part.low, part.high), where=step.where or part.where)

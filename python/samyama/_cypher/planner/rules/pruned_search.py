@@ -1,13 +1,12 @@
-"""Search breadth first for the nodes that paths of variable length reach, if the paths themselves are not needed.
+"""Use breadth-first search for a variable-length path if only its end nodes are needed.
 
-The rule applies if an operator above ignores repeated rows, and nothing in between uses the
-relationships of the path. Such operators are DISTINCT, EXISTS, and aggregates such as min. Then it
-matters only *which* nodes are reached. There can be exponentially many paths between two nodes, but
-a breadth-first search visits each node once.
+The rule applies if an operator above ignores duplicate rows, and nothing in between uses the relationships of the path.
+Such operators are DISTINCT, EXISTS, and aggregates such as min. Then it matters only *which* nodes are reached. There
+can be exponentially many paths between two nodes, but a breadth-first search visits each node once.
 
-This is correct for a ``min`` of 0 or 1. If a node is reached at all, the shortest path to it uses
-no relationship twice, and is within ``max`` if any path is. The operators in between may drop or
-repeat rows, because repeated rows only lead to repeated rows.
+This is correct for a ``min`` of 0 or 1. If a node is reached at all, the shortest path to it uses no relationship
+twice, and is within ``max`` if any path is. The operators in between may drop or repeat rows, because duplicate inputs
+only produce duplicate outputs.
 
 For a larger ``min``, for a quantified pattern and for ``min(length(p))``, one shortest path to each
 node replaces all paths.
@@ -29,15 +28,15 @@ from msgspec.structs import replace
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context
 from samyama._cypher.planner.slots import is_volatile, slots_read
-from samyama._cypher.planner.trees import conjunction, parts_of, transformed
+from samyama._cypher.planner.trees import conjunction, transform_plan, walk_plan
 
 __all__ = ["apply"]
 
-#: Paths up to this length are so few that listing them is faster than choosing the shortest.
-LISTED_LENGTH_MAX = 3
+#: Up to this length, enumerating all paths is faster than finding the shortest.
+ENUMERATED_LENGTH_MAX = 3
 _SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.NodeByIdSeek, p.NodeIndexSeek)
-#: Operators that may appear between the search and the operator that ignores repeated rows.
-_THROUGH = (p.Expand, p.VarLengthExpand, p.Repeat, p.Filter, p.Projection, p.Unwind, *_SCANS)
+#: Operators that may appear between the search and the operator that ignores duplicate rows.
+_PASS_THROUGH = (p.Expand, p.VarLengthExpand, p.Repeat, p.Filter, p.Projection, p.Unwind, *_SCANS)
 #: Operators with side effects, for which duplicate rows matter.
 _EFFECTS = (p.Create, p.Merge, p.Set, p.Delete, p.Foreach, p.ProcedureCall, p.RunOnGraph)
 
@@ -66,56 +65,56 @@ def apply(node: p.Distinct | p.Aggregation | p.Subplan, context: Context) -> Any
 
 
 def _with_lengths(root: Any) -> Any:
-    """Replaces the size of a list of relationships by its slot, where a search writes only the length."""
+    """Replaces the size of a list of relationships with its slot, where a search writes only the length."""
     searches = (
         search
-        for search in parts_of(root)
+        for search in walk_plan(root)
         if isinstance(search, p.StatefulShortestPath) and search.lengths_only
     )
     sizes = [p.Function("size", [p.Slot(search.segments[0].relationships)]) for search in searches]
     return (
-        transformed(root, lambda part: part.arguments[0] if part in sizes else part)
+        transform_plan(root, lambda part: part.arguments[0] if part in sizes else part)
         if sizes
         else root
     )
 
 
-def _prune(operator: Any, seen: set[int], least: list[p.Expression], context: Context) -> Any:
+def _prune(operator: Any, seen: set[int], min_only: list[p.Expression], context: Context) -> Any:
     """Returns the operator with its searches changed.
 
-    ``seen`` holds the slots that operators above it read. Of the values in ``least`` they need only the minimum.
+    ``seen`` holds the slots that operators above it read. For slots in ``min_only`` they need only the minimum.
     """
     if isinstance(operator, p.Union):
-        read = seen | slots_read([operator.mappings, least])
+        read = seen | slots_read([operator.mappings, min_only])
         inputs = [_prune(branch, read, [], context) for branch in operator.inputs]
         return operator if inputs == operator.inputs else replace(operator, inputs=inputs)
-    if not isinstance(operator, (*_THROUGH, p.Apply, p.OptionalApply)):
+    if not isinstance(operator, (*_PASS_THROUGH, p.Apply, p.OptionalApply)):
         return operator
     without_input: Any = replace(operator, input=None)
     if is_volatile(without_input) or any(
-        isinstance(part, _EFFECTS) for part in parts_of(without_input)
+        isinstance(part, _EFFECTS) for part in walk_plan(without_input)
     ):
         return operator
-    if isinstance(operator, p.Projection) and _is_about_paths(operator, seen):
+    if isinstance(operator, p.Projection) and _is_path_projection(operator, seen):
         (slot,), (value,) = operator.slots, operator.expressions
-        if slot not in slots_read(least):
-            below = _prune(operator.input, seen, least, context)
+        if slot not in slots_read(min_only):
+            below = _prune(operator.input, seen, min_only, context)
             # The projection is removed only if a search below it has changed.
             return operator if below is operator.input else below
         if slot not in slots_read(
-            [expression for expression in least if expression != p.Slot(slot)]
+            [expression for expression in min_only if expression != p.Slot(slot)]
         ):
-            without_input, least = None, [*least, value]
+            without_input, min_only = None, [*min_only, value]
     if isinstance(operator, p.Apply | p.OptionalApply):
-        right = _prune(operator.right, seen, least, context)
+        right = _prune(operator.right, seen, min_only, context)
         operator = operator if right is operator.right else replace(operator, right=right)
     elif isinstance(operator, p.VarLengthExpand | p.Repeat):
-        operator = _searched(operator, seen, least, context) or operator
-    below = _prune(operator.input, seen | slots_read(without_input), least, context)
+        operator = _prune_search(operator, seen, min_only, context) or operator
+    below = _prune(operator.input, seen | slots_read(without_input), min_only, context)
     return operator if below is operator.input else replace(operator, input=below)
 
 
-def _is_about_paths(projection: p.Projection, seen: set[int]) -> bool:
+def _is_path_projection(projection: p.Projection, seen: set[int]) -> bool:
     """Returns whether a projection only builds, measures or reverses a path, and nothing reads all its results."""
     match projection.expressions:
         case [p.PathBuild() | p.Function(name="reverse" | "size", arguments=[p.Slot()])]:
@@ -123,19 +122,22 @@ def _is_about_paths(projection: p.Projection, seen: set[int]) -> bool:
     return False
 
 
-def _searched(
-    walk: p.VarLengthExpand | p.Repeat, seen: set[int], least: list[p.Expression], context: Context
+def _prune_search(
+    walk: p.VarLengthExpand | p.Repeat,
+    seen: set[int],
+    min_only: list[p.Expression],
+    context: Context,
 ) -> p.Operator | None:
     """Returns a search that finds each end once, or None if the rule does not apply."""
     if isinstance(walk, p.Repeat) and walk.mode != "trail":
         return None
     length = p.Function("size", [p.Slot(walk.relationships)])
-    used = seen | slots_read([expression for expression in least if expression != length])
+    used = seen | slots_read([expression for expression in min_only if expression != length])
     if used & {walk.relationships, *getattr(walk, "groups", ())} or walk.max == 1:
         return None
-    if isinstance(walk, p.VarLengthExpand) and walk.min <= 1 and length not in least:
+    if isinstance(walk, p.VarLengthExpand) and walk.min <= 1 and length not in min_only:
         return None if walk.distinct_ends else replace(walk, distinct_ends=True)
-    if walk.max is not None and walk.max <= LISTED_LENGTH_MAX:
+    if walk.max is not None and walk.max <= ENUMERATED_LENGTH_MAX:
         return None
     steps = _steps(walk, context)
     segment = p.PathSegment(steps, walk.min, walk.max, walk.relationships, walk.to)

@@ -5,7 +5,7 @@ gives only the mean degree, so the rule prefers the seek whenever it cannot cost
 
 The rule does not apply
 
-- unless the index finds about one node. An index that is nearly empty cannot tell, unless it is unique.
+- unless the index finds about one node. A nearly empty index gives no reliable estimate, unless it is unique.
 - if many rows with few neighbours would all seek the same value, because a filter is faster then.
 """
 
@@ -13,10 +13,10 @@ from __future__ import annotations
 
 from samyama._cypher import plan as p
 from samyama._cypher.planner.access import Access
-from samyama._cypher.planner.estimates import LIST_GUESS, Estimates
+from samyama._cypher.planner.estimates import DEFAULT_LIST_LENGTH, Estimates
 from samyama._cypher.planner.slots import slots_read
 
-__all__ = ["wins"]
+__all__ = ["is_cheaper"]
 
 #: A seek costs as much as testing this many neighbours.
 SEEK_COST = 20.0
@@ -24,7 +24,7 @@ FOUND_MAX = 2.0
 NODES_MIN = 100
 
 
-def wins(access: Access, rows: float, fan_out: float, estimates: Estimates) -> bool:
+def is_cheaper(access: Access, rows: float, fan_out: float, estimates: Estimates) -> bool:
     """Returns whether to use the access for each of ``rows``, which have ``fan_out`` neighbours on average."""
     if not 0 <= access.cost <= FOUND_MAX:
         return False
@@ -41,4 +41,4 @@ def wins(access: Access, rows: float, fan_out: float, estimates: Estimates) -> b
             values = [ids]
         case _:
             return False
-    return rows <= LIST_GUESS or fan_out > SEEK_COST or bool(slots_read(values))
+    return rows <= DEFAULT_LIST_LENGTH or fan_out > SEEK_COST or bool(slots_read(values))

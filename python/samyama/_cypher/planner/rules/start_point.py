@@ -20,11 +20,11 @@ from samyama._cypher.planner.estimates import Estimates
 from samyama._cypher.planner.query_graph import Relationship
 from samyama._cypher.planner.rules import expand_direction
 
-__all__ = ["choose", "followed", "parts"]
+__all__ = ["choose", "estimate_from", "parts"]
 
-#: Limits the work of this rule: how many relationships it looks at while it estimates the steps. A pattern of twenty
-#: relationships is estimated from every start point, one of a hundred only from the five cheapest.
-LOOKS_MAX = 50_000
+#: The maximum number of relationships examined during estimation. A pattern with twenty relationships is estimated from
+#: every start point, one with a hundred only from the five cheapest.
+STEPS_MAX = 50_000
 
 
 def choose(
@@ -42,15 +42,14 @@ def choose(
     if len(single) == 1:
         return single[0]
     candidates = single or accesses
-    # Each step looks at all relationships that are left, so the work grows with the square of their
-    # number.
-    candidates_max = max(1, LOOKS_MAX // max(1, len(pending)) ** 2)
+    # Each step examines all remaining relationships, so the work is quadratic.
+    candidates_max = max(1, STEPS_MAX // max(1, len(pending)) ** 2)
     if len(candidates) > candidates_max:
         candidates = sorted(candidates, key=lambda access: access.cost)[:candidates_max]
     part_of = parts(pending, bound)
     best: dict[int, tuple[float, float, Access]] = {}
     for access in candidates:
-        cost, rows = followed(access, pending, bound, estimates)
+        cost, rows = estimate_from(access, pending, bound, estimates)
         node = access.relationship.left if access.relationship else min(access.binds)
         part = part_of.get(node, node)
         if part not in best or cost < best[part][0]:
@@ -59,9 +58,9 @@ def choose(
 
 
 def parts(pending: Sequence[Relationship], bound: set[int]) -> dict[int, int]:
-    """Returns the part of the pattern to which each node belongs. A part is named by one of its nodes.
+    """Maps each node to its connected component, identified by a representative node.
 
-    Nodes that are bound already connect nothing, because the steps from them come first anyway.
+    Nodes that are already bound connect nothing, because the steps from them come first anyway.
     """
     part_of: dict[int, int] = {}
 
@@ -77,26 +76,26 @@ def parts(pending: Sequence[Relationship], bound: set[int]) -> dict[int, int]:
     return {node: first(node) for node in list(part_of)}
 
 
-def followed(
+def estimate_from(
     access: Access, pending: Sequence[Relationship], bound: set[int], estimates: Estimates
 ) -> tuple[float, float]:
-    """Returns the estimated rows of all steps after this start point together, and the rows that remain at the end."""
+    """Returns the estimated total rows over all steps from this start point, and the final row count."""
     bound = bound | access.binds
     left = [relationship for relationship in pending if relationship is not access.relationship]
     total = rows = max(access.cost, 0.0)
     if access.relationship is not None:
         # Fetching a relationship with its two nodes costs more than fetching a node.
         total *= 2
-    rows *= estimates.share_of_rest(access)
+    rows *= estimates.residual_selectivity(access)
     while (step := expand_direction.cheapest(left, bound, estimates)) is not None:
         left.remove(step)
         if not {step.left, step.right} <= bound:
             start, end, _ = expand_direction.orient(step, bound)
             rows *= estimates.fan_out(step, start)
             total += rows
-            rows *= estimates.share_at(step, end)
+            rows *= estimates.step_selectivity(step, end)
         else:
             total += rows
-            rows *= estimates.share_between(step)
+            rows *= estimates.into_selectivity(step)
         bound |= {step.left, step.right, step.slot}
     return total, rows

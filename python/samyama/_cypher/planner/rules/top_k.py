@@ -3,12 +3,12 @@
 This is correct because the sort is stable: its first k rows are the same whether it sorts
 everything or keeps only k rows. SKIP adds to k.
 
-Projections between the sort and the limit return one row for each input row, so the rule also
-applies across them, as in ``WITH n ORDER BY n.x RETURN n.name LIMIT 3``. Nothing moves in the plan;
-the sort only learns how many rows are needed. A limit directly above its sort is removed.
+Projections between the sort and the limit return one row for each input row, so the rule also applies across them, as
+in ``WITH n ORDER BY n.x RETURN n.name LIMIT 3``. Nothing moves in the plan; the sort only gains a limit. A limit
+directly above its sort is removed.
 
-The rule does not apply if rows can be dropped or repeated in between, as by a WHERE or MATCH after
-the ORDER BY. It also does not apply to a sort that has a limit already.
+The rule does not apply if rows can be dropped or repeated in between, as by a WHERE or MATCH after the ORDER BY. It
+also does not apply to a sort that already has a limit.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Search once for each alternative of an OR, instead of testing every node.
 
-``MATCH (a:A) WHERE a.i = 7 OR a.s = '9'`` becomes two index seeks, whose results are combined. Each alternative is
-searched for in its cheapest way, by an index, by id, or by a label as in ``(n:A|B)``. If all alternatives compare the
-same property, ``index_seek`` treats them as an IN.
+``MATCH (a:A) WHERE a.i = 7 OR a.s = '9'`` becomes two index seeks, whose results are combined. Each alternative uses
+its cheapest access path: by an index, by id, or by a label as in ``(n:A|B)``. If all alternatives compare the same
+property, ``index_seek`` treats them as an IN.
 
 This is correct because every row that satisfies the OR satisfies one of its alternatives. A node that satisfies
 several of them is returned once. If the searches test only a part of what the alternatives require, the OR stays as a
@@ -10,8 +10,8 @@ filter.
 
 The rule does not apply
 
-- if one of the alternatives has to look at all nodes anyway,
-- if an alternative requires nothing of this node alone,
+- if one of the alternatives needs a full scan anyway,
+- if an alternative has no predicate on this node alone,
 - to more than ``ALTERNATIVES_MAX`` alternatives.
 """
 
@@ -28,7 +28,7 @@ __all__ = ["accesses"]
 
 #: More alternatives take too long to plan. They are tested for each node.
 ALTERNATIVES_MAX = 16
-#: The cost of a row that is compared with the others, so that it is returned only once.
+#: The per-row cost of deduplication.
 DISTINCT_COST = 2.0
 
 #: Returns the cheapest way to find the node by these predicates.
@@ -72,10 +72,7 @@ def _union(
     bound: set[int],
     find: _Find,
 ) -> Access | None:
-    """Returns the access that puts the results of all alternatives together.
-
-    Returns None if one of them requires nothing of this node alone.
-    """
+    """Returns the union of the alternatives, or None if one has no predicate on this node alone."""
     seeks: list[Access] = []
     #: Every row satisfies the OR, and no filter has to test it again.
     is_exact = True

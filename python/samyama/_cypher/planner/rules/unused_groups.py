@@ -1,8 +1,8 @@
-"""Do not collect the lists of a quantified path pattern that nothing reads.
+"""Do not collect the unused group variables of a quantified path pattern.
 
 In ``(a) ((c)-[:R]->(d)){1,3} (b)``, the variables ``c`` and ``d`` are lists outside the pattern. People often write
-such names and never use them. If no list remains, a pattern of a single relationship becomes a path of variable
-length, as with ``plain_repeat``. That search reads the relationships of a node one by one, so LIMIT stops it early.
+such names and never use them. If no list remains, a pattern of a single relationship becomes a variable-length path, as
+with ``plain_repeat``. That search reads the relationships of a node one by one, so LIMIT stops it early.
 
 The pattern keeps its operator if a condition reads one of its nodes.
 """
@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from samyama._cypher import plan as p
 from samyama._cypher.planner.slots import slot_uses, slots_read
-from samyama._cypher.planner.trees import conjunction, parts_of, transformed
+from samyama._cypher.planner.trees import conjunction, transform_plan, walk_plan
 
 __all__ = ["apply"]
 
@@ -37,15 +37,15 @@ def apply(root: p.ProduceResults) -> p.ProduceResults:
             repeat if used_groups or repeat.mode != "trail" else _variable_length(repeat) or repeat
         )
 
-    result: p.ProduceResults = transformed(root, without_unused) if unused else root
+    result: p.ProduceResults = transform_plan(root, without_unused) if unused else root
     return result
 
 
 def _unused_lists(root: p.ProduceResults) -> set[int]:
-    """Returns the slots of the lists that are written, and at most passed on."""
+    """Returns the slots of lists that are written or forwarded, but never read."""
     groups: list[int] = []
     passed: list[int] = []
-    for part in parts_of(root):
+    for part in walk_plan(root):
         if isinstance(part, p.Repeat):
             groups += part.groups
         elif field := _passing_field(part):
@@ -65,7 +65,7 @@ def _passing_field(part: Any) -> str | None:
 
 
 def _variable_length(repeat: p.Repeat) -> p.VarLengthExpand | None:
-    """Returns the same search as a path of variable length, or None if a repetition is more than one relationship."""
+    """Returns the same search as a variable-length path, or None if a repetition is more than one relationship."""
     step = repeat.body
     conditions: list[p.Expression] = []
     while isinstance(step, p.Filter):

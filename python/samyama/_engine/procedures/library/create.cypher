@@ -10,7 +10,7 @@ apoc.create.nodes(labels :: LIST<STRING>, props :: LIST<MAP>) :: (node :: NODE) 
 apoc.create.relationship(from :: NODE, relType :: STRING, props :: MAP, to :: NODE) :: (rel :: RELATIONSHIP) -- WRITE
     WITH $from AS from, $to AS to CREATE (from)-[rel:$($relType)]->(to) SET rel = coalesce($props, {}) RETURN rel
 
-// Give nodes exactly these labels.
+// Replace the labels of nodes.
 apoc.create.setLabels(nodes :: ANY, labels :: LIST<STRING>) :: (node :: NODE) -- WRITE
     CALL apoc.nodes.get($nodes) YIELD node
     REMOVE node:$([label IN labels(node) WHERE NOT label IN $labels]) SET node:$($labels) RETURN node
@@ -51,7 +51,7 @@ apoc.create.removeRelProperties(rels :: ANY, keys :: LIST<STRING>) :: (rel :: RE
 apoc.convert.setJsonProperty(node :: NODE, key :: STRING, value :: ANY) :: VOID -- WRITE
     WITH $node AS node SET node[$key] = apoc.convert.toJson($value)
 
-// DETACH DELETE in the transaction of the caller, so `batchSize` changes nothing. Returns the number of nodes.
+// DETACH DELETE in the caller's transaction, so `batchSize` has no effect. Returns the number of nodes.
 apoc.nodes.delete(nodes :: ANY, batchSize :: INTEGER) :: (value :: INTEGER) -- WRITE
     CALL apoc.nodes.get($nodes) YIELD node DETACH DELETE node RETURN count(*) AS value
 
@@ -66,14 +66,14 @@ apoc.nodes.link(nodes :: LIST<NODE>, type :: STRING, config = {} :: MAP) :: VOID
         CREATE (from)-[:$($type)]->(to)
     }
 
-// Add a number to a property, which must have one. An integer stays an integer: the fraction of the number is dropped.
+// Add to a numeric property. For an integer property, the operand is truncated.
 apoc.atomic.add(container :: ANY, propertyName :: STRING, number :: ANY, retryAttempts = 5 :: INTEGER) :: (container :: ANY, property :: STRING, oldValue :: ANY, newValue :: ANY) -- WRITE
     WITH $container AS container WITH container, container[$propertyName] AS oldValue
     CALL apoc.util.validate(NOT (oldValue - $number) IS :: INTEGER NOT NULL | FLOAT NOT NULL, 'apoc.atomic.add needs two numbers', [])
     WITH container, oldValue, oldValue + CASE WHEN oldValue IS :: INTEGER THEN coalesce(toInteger($number), 0) ELSE $number END AS newValue
     SET container[$propertyName] = newValue RETURN container, $propertyName AS property, oldValue, newValue
 
-// Subtract a number from a property, which must have one.
+// Subtract from a numeric property.
 apoc.atomic.subtract(container :: ANY, propertyName :: STRING, number :: ANY, retryAttempts = 5 :: INTEGER) :: (container :: ANY, property :: STRING, oldValue :: ANY, newValue :: ANY) -- WRITE
     CALL apoc.atomic.add($container, $propertyName, -$number) YIELD container, property, oldValue, newValue
     RETURN container, property, oldValue, newValue

@@ -25,7 +25,7 @@ class Setting(Row):
 
 @procedure("dbms.clientConfig", mode="DBMS")
 def client_config(context: Context) -> Iterator[Setting]:
-    """Settings that clients ask for."""
+    """Settings for client applications."""
     for name, value in _CLIENT_SETTINGS.items():
         yield Setting(name, "", value)
 
@@ -65,9 +65,9 @@ class ListedConnection(Row):
 def list_connections(context: Context) -> Iterator[ListedConnection]:
     """The connections that `samyama.connections()` lists."""
     query = """
-        UNWIND $connections AS one
-        RETURN one.connectionId, toString(datetime.fromEpochMillis(one.connectMillis)), one.connector, one.username,
-          one.userAgent, '', one.clientAddress"""
+        UNWIND $connections AS item
+        RETURN item.connectionId, toString(datetime.fromEpochMillis(item.connectMillis)), item.connector, item.username,
+          item.userAgent, '', item.clientAddress"""
     for row in context.run(query, connections=context.call("samyama.connections")):
         yield ListedConnection(*row.values())
 
@@ -80,7 +80,7 @@ class Bean(Row):
 
 @procedure("dbms.queryJmx", mode="DBMS")
 def query_jmx(context: Context, query: str) -> Iterator[Bean]:
-    """There are no JMX beans here: no rows. Metrics are at /metrics."""
+    """Returns no rows, because JMX is not supported. Metrics are at /metrics."""
     yield from ()
 
 
@@ -92,7 +92,7 @@ class CurrentUser(Row):
 
 @procedure("dbms.showCurrentUser", mode="DBMS")
 def show_current_user(context: Context) -> Iterator[CurrentUser]:
-    """Who is logged in."""
+    """The current user."""
     anonymous: dict[str, Any] = {"user": "", "roles": [], "passwordChangeRequired": False}
     (user,) = context.call("show.users", [], ["CURRENT"]) or [anonymous]
     flags = ["password_change_required"] if user["passwordChangeRequired"] else []

@@ -55,29 +55,29 @@ class NodeIndex(Row):
     user_description: str = ""
 
 
-class _OfLabels(Options):
+class _LabelFilter(Options):
     labels: tuple[str, ...] = ()
     exclude_labels: tuple[str, ...] = ()
 
 
-class _OfTypes(Options):
+class _TypeFilter(Options):
     relationships: tuple[str, ...] = ()
     exclude_relationships: tuple[str, ...] = ()
 
 
 def _schema(
-    context: Context, entity: str, wanted: tuple[str, ...], unwanted: tuple[str, ...]
+    context: Context, entity: str, included: tuple[str, ...], excluded: tuple[str, ...]
 ) -> Iterator[NodeIndex]:
     """Yields the constraints and then the indexes. APOC names each by what it covers."""
-    if wanted and unwanted:
+    if included and excluded:
         raise ProcedureError("`config` can either include or exclude names")
     statistics = {index["name"]: index for index in context.call("engine.indexes", False)}
     for entry in context.call("show.constraints", [], []) + context.call("show.indexes", [], []):
         names, keys = sorted(entry["labelsOrTypes"] or []), entry["properties"] or []
         if (
             entry["entityType"] != entity
-            or {*names} & {*unwanted}
-            or (wanted and not {*names} & {*wanted})
+            or {*names} & {*excluded}
+            or (included and not {*names} & {*included})
         ):
             continue
         covered = names or ["<any-labels>" if entity == "NODE" else "<any-types>"]
@@ -100,7 +100,7 @@ def _schema(
 @procedure("apoc.schema.nodes", privileges=["show_index", "show_constraint"])
 def schema_nodes(context: Context, config: Map = EMPTY) -> Iterator[NodeIndex]:
     """Indexes and constraints of nodes. `config`: `labels` or `excludeLabels`."""
-    options = read_options(config, _OfLabels)
+    options = read_options(config, _LabelFilter)
     rows = _schema(context, "NODE", options.labels, options.exclude_labels)
     # APOC sorts the constraints, which have no status, and then the indexes by their labels.
     yield from sorted(rows, key=lambda row: (row.status != "", str(row.label)))
@@ -117,14 +117,14 @@ class RelationshipIndex(Row):
 @procedure("apoc.schema.relationships", privileges=["show_index", "show_constraint"])
 def schema_relationships(context: Context, config: Map = EMPTY) -> Iterator[RelationshipIndex]:
     """Indexes and constraints of relationships. `config`: `relationships` or `excludeRelationships`."""
-    options = read_options(config, _OfTypes)
+    options = read_options(config, _TypeFilter)
     for index in _schema(
         context, "RELATIONSHIP", options.relationships, options.exclude_relationships
     ):
         yield RelationshipIndex(index.name, index.type, index.properties, index.status, index.label)
 
 
-#: The memory of a pair of a label and a key in a set. A full-text index has every such pair.
+#: The memory per (label, key) pair in a set. A full-text index has every combination.
 _PAIR_BYTES = 128
 
 
@@ -137,7 +137,7 @@ class ValueCount(Row):
 
 @procedure("apoc.schema.properties.distinctCount")
 def distinct_count(context: Context, label: str = "", key: str = "") -> Iterator[ValueCount]:
-    """How often each value of an indexed property of nodes occurs. An empty string stands for all labels or keys."""
+    """Value counts for an indexed node property. An empty string selects all labels or keys."""
     indexes = context.call("engine.indexes", False)
     context.allocate(
         _PAIR_BYTES * sum(len(index["labels"]) * len(index["keys"]) for index in indexes)
@@ -163,12 +163,12 @@ class Values(Row):
 
 @procedure("apoc.schema.properties.distinct")
 def distinct(context: Context, label: str, key: str) -> Iterator[Values]:
-    """The values of an indexed property of nodes, each once."""
+    """The distinct values of an indexed node property."""
     counted: Any = distinct_count.function(context, label, key)
     yield Values([row.value for row in counted])
 
 
-class Asserted(Row):
+class AssertRow(Row):
     label: Any
     key: str | None
     keys: list[str]
@@ -176,7 +176,7 @@ class Asserted(Row):
     action: str
 
 
-#: A character of a name can become six of four bytes each, and a command is copied four times.
+#: Escaping can expand a character to six four-byte characters, and a command is copied four times.
 _COMMAND_BYTES_PER_CHARACTER = 96
 
 
@@ -192,12 +192,12 @@ class _Rule(NamedTuple):
         properties = ", ".join(f"n.{quoted_name(key)}" for key in self.keys)
         return f"(n:{quoted_name(self.label)})", f"({properties})"
 
-    def row(self, action: str) -> Asserted:
+    def row(self, action: str) -> AssertRow:
         key = self.keys[0] if len(self.keys) == 1 else None
-        return Asserted(self.label, key, list(self.keys), self.is_unique, action)
+        return AssertRow(self.label, key, list(self.keys), self.is_unique, action)
 
 
-def _wanted(by_label: Map | None, *, is_unique: bool) -> Iterator[_Rule]:
+def _parse_rules(by_label: Map | None, *, is_unique: bool) -> Iterator[_Rule]:
     """Reads an argument such as ``{Person: ['name', ['born', 'city']]}``."""
     for label, listed in (by_label or {}).items():
         for item in listed if isinstance(listed, list) else [listed]:
@@ -207,7 +207,7 @@ def _wanted(by_label: Map | None, *, is_unique: bool) -> Iterator[_Rule]:
             yield _Rule(label, keys, is_unique)
 
 
-def _existing(context: Context) -> Iterator[tuple[str, _Rule]]:
+def _existing_rules(context: Context) -> Iterator[tuple[str, _Rule]]:
     found = context.call("show.indexes", [], []) + context.call("show.constraints", [], [])
     for entry in sorted(found, key=lambda entry: ("ownedIndex" in entry, entry["id"])):
         is_unique = entry["type"] == "UNIQUENESS"
@@ -232,14 +232,14 @@ def assert_schema(
     indexes: Map | None,
     constraints: Map | None,
     drop_existing: bool | None = True,
-) -> Iterator[Asserted]:
-    """Make these range indexes and uniqueness constraints of nodes, by label, and drop the others."""
+) -> Iterator[AssertRow]:
+    """Ensure that these node range indexes and uniqueness constraints exist, and drop the others."""
     if drop_existing is None:
         raise ProcedureError("`dropExisting` must be true or false")
     missing = dict.fromkeys(
-        [*_wanted(indexes, is_unique=False), *_wanted(constraints, is_unique=True)]
+        [*_parse_rules(indexes, is_unique=False), *_parse_rules(constraints, is_unique=True)]
     )
-    for name, rule in _existing(context):
+    for name, rule in _existing_rules(context):
         if rule in missing:
             del missing[rule]
             yield rule.row("KEPT")

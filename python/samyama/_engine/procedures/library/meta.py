@@ -12,7 +12,7 @@ from samyama._engine.procedures.library.options import Options, read_options
 from samyama._engine.procedures.library.sampling import SAMPLED_NODES, Counts
 from samyama.types import Node, Relationship
 
-# Libraries expect a single type, so it is that of the first entity, as in APOC.
+# Libraries expect a single type, so the first entity's type is used, as in APOC.
 _PROPERTIES = f"""{SAMPLED_NODES}
     UNWIND keys(n) AS key WITH key, min(n) AS first
     RETURN key, valueType(first[key]) AS type, labels(first) AS labels"""
@@ -62,7 +62,7 @@ class MetaData(Row):
     element_type: str = "node"
 
 
-class _Survey:
+class _SchemaSample:
     """The rows of ``apoc.meta.data``. ``degrees`` has the outgoing and incoming relationships of each connection."""
 
     def __init__(self, context: Context, config: Map) -> None:
@@ -119,7 +119,7 @@ class _Survey:
 @procedure("apoc.meta.data")
 def data(context: Context, config: Map = EMPTY) -> Iterator[MetaData]:
     """Labels, types and typed properties, from a sample of each label. `config`: `sample` (1000; -1: all)."""
-    yield from _Survey(context, config).rows
+    yield from _SchemaSample(context, config).rows
 
 
 class MetaSchema(Row):
@@ -129,7 +129,7 @@ class MetaSchema(Row):
 @procedure("apoc.meta.schema")
 def schema(context: Context, config: Map = EMPTY) -> Iterator[MetaSchema]:
     """The schema from apoc.meta.data, as one map."""
-    survey = _Survey(context, config)
+    survey = _SchemaSample(context, config)
     nodes: dict[str, Any] = {
         label: {"type": "node", "count": count, "labels": [], "properties": {}, "relationships": {}}
         for label, count in survey.counts.labels.items()
@@ -156,7 +156,7 @@ def schema(context: Context, config: Map = EMPTY) -> Iterator[MetaSchema]:
         elif row.type != "RELATIONSHIP":
             types[row.label]["properties"][row.property] = details | {"array": row.array}
         elif row.element_type == "node":
-            # APOC gives an outgoing connection the count of the incoming relationships, and the other way round.
+            # APOC swaps the incoming and outgoing counts.
             count = survey.degrees[row.label, row.property][1]
             nodes[row.label]["relationships"][row.property] = connection(
                 "out", row.property, count, row.other
@@ -189,7 +189,7 @@ class MetaStats(Row):
 
 @procedure("apoc.meta.stats")
 def stats(context: Context) -> Iterator[MetaStats]:
-    """Counts, from the store."""
+    """Graph statistics from the count store."""
     counts = Counts.read(context)
     patterns = {f"()-[:{name}]->()": count for name, count in counts.types.items()}
     for (label, kind), (out, into) in counts.patterns.items():

@@ -48,7 +48,7 @@ _ROW_BY_ROW = """
 class _Options(Options):
     batch_size: Annotated[int, msgspec.Meta(ge=1)] = 10_000
     batch_mode: Literal["BATCH", "SINGLE", "BATCH_SINGLE"] = "BATCH"
-    #: False is the old way to ask for the mode SINGLE.
+    #: False is the legacy way to select SINGLE mode.
     iterate_list: bool = True
     params: dict[str, Any] | None = None
     #: The timeout applies per transaction, so only this limit bounds the retries.
@@ -61,7 +61,7 @@ class _Options(Options):
     failed_params: int = -1
 
 
-class Iterated(Row):
+class IterateRow(Row):
     batches: int
     total: int
     time_taken: int
@@ -90,7 +90,7 @@ def _parameter_names(context: Context, action: str) -> set[object]:
     }
 
 
-def _bound(
+def _bind_columns(
     context: Context, action: str, columns: list[str], options: _Options
 ) -> tuple[str, bool]:
     """Returns the action with the columns as variables, and whether it takes one row as parameters instead of
@@ -121,17 +121,17 @@ def _count_error(errors: Counter[str], error: str) -> None:
 @procedure("apoc.periodic.iterate", mode="WRITE", commits=True)
 def iterate(
     context: Context, cypher_iterate: str, cypher_action: str, config: Map = EMPTY
-) -> Iterator[Iterated]:
-    """Run the second query for each batch of rows of the first, as a transaction of its own. As in APOC, it runs behind
+) -> Iterator[IterateRow]:
+    """Run the second query for each batch of rows of the first, in a separate transaction. As in APOC, it runs after
     `UNWIND $_batch`, with the columns as variables; with `batchMode: 'SINGLE'`, or if it uses a column as a parameter,
-    it runs for each row alone. Must be the first clause of an auto-commit statement. `config`: `batchSize`,
-    `batchMode`, `params`, `retries` (at most 100), `failedParams`.
+    it runs once per row. Must be the first clause of an auto-commit statement. `config`: `batchSize`, `batchMode`,
+    `params`, `retries` (at most 100), `failedParams`.
     """
     began_s, options = time.monotonic(), read_options(config, _Options)
     user_params = options.params or {}
     if not (columns := context.columns(cypher_iterate, **user_params)):
         raise ProcedureError("the first query must return columns")
-    action, takes_one_row = _bound(context, cypher_action, columns, options)
+    action, takes_one_row = _bind_columns(context, cypher_action, columns, options)
     # An invalid action fails the call once, rather than every batch.
     context.columns(action, **user_params)
     query = _ROW_BY_ROW if takes_one_row else action
@@ -163,7 +163,7 @@ def iterate(
             failed_rows[str(batches["total"])] = batch[: options.failed_params + 1]
         batches.update(("total", "committed" if error is None else "failed"))
         operations["total"] += len(batch)
-    yield Iterated(
+    yield IterateRow(
         batches=batches["total"],
         total=operations["total"],
         time_taken=int(time.monotonic() - began_s),
@@ -180,7 +180,7 @@ def iterate(
     )
 
 
-class Committed(Row):
+class CommitRow(Row):
     updates: int = 0
     executions: int = 0
     runtime: int = 0
@@ -193,13 +193,13 @@ class Committed(Row):
 
 
 @procedure("apoc.periodic.commit", mode="WRITE", commits=True)
-def commit(context: Context, statement: str, params: Map = EMPTY) -> Iterator[Committed]:
-    """Run a query with LIMIT again and again, each time as a transaction of its own, until it returns 0 or fails.
-    Must be the first clause of an auto-commit statement.
+def commit(context: Context, statement: str, params: Map = EMPTY) -> Iterator[CommitRow]:
+    """Run a query with LIMIT repeatedly, each time in a separate transaction, until it returns 0 or fails. Must be the
+    first clause of an auto-commit statement.
     """
     if "limit" not in statement.lower():
         raise ProcedureError("the query must have a LIMIT")
-    began_s, row = time.monotonic(), Committed()
+    began_s, row = time.monotonic(), CommitRow()
     context.columns(statement, **params)
     while True:
         outcome = context.commit(

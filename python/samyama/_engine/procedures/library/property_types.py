@@ -18,13 +18,13 @@ _NODES = """
 _RELATIONSHIPS = """
     MATCH ()-[r]->() UNWIND [null] + keys(r) AS key
     RETURN [[type(r)]] AS group, key, valueType(r[key]) AS type, count(*) AS count"""
-# APOC leaves out a node all of whose relationships are filtered out.
-_WANTED = "NOT type(r) IN $excluded AND (isEmpty($included) OR type(r) IN $included)"
-_OBSERVED = f"""{SAMPLED_NODES} AND ($all OR NOT EXISTS {{ (n)--() }} OR EXISTS {{ (n)-[r]-() WHERE {_WANTED} }})"""
+# APOC omits a node if all its relationships are filtered out.
+_FILTER = "NOT type(r) IN $excluded AND (isEmpty($included) OR type(r) IN $included)"
+_OBSERVED = f"""{SAMPLED_NODES} AND ($all OR NOT EXISTS {{ (n)--() }} OR EXISTS {{ (n)-[r]-() WHERE {_FILTER} }})"""
 _SAMPLED_NODES = f"""{_OBSERVED}
     UNWIND [null] + keys(n) AS key RETURN [labels(n)] AS group, key, valueType(n[key]) AS type, count(*) AS count"""
 _SAMPLED_RELATIONSHIPS = f"""{_OBSERVED}
-    MATCH (n)-[r]->(end) WHERE {_WANTED} WITH [[type(r)], labels(n), labels(end)] AS group, collect(r) AS all
+    MATCH (n)-[r]->(end) WHERE {_FILTER} WITH [[type(r)], labels(n), labels(end)] AS group, collect(r) AS all
     RETURN group, size(all) AS count, [r IN all[..$most] | [key IN keys(r) | [key, valueType(r[key])]]] AS observed"""
 
 _JAVA_TYPES = {
@@ -57,9 +57,9 @@ def _java_type(value_type: str) -> str:
 
 
 class _Usage(NamedTuple):
-    """How the entities of one group use one property. A group without any property has one, whose key is None."""
+    """One group's usage of one property. A group without properties has a single entry with the key None."""
 
-    #: The labels of the nodes or the type of the relationships, and then the labels of their two ends if those count.
+    #: The node labels or relationship type, optionally followed by the labels of both endpoints.
     group: list[list[str]]
     key: str | None
     types: list[str] | None
@@ -145,7 +145,7 @@ class _Filter(Options):
     max_rels: int = 100
 
 
-def _sampled(context: Context, query: str, options: _Filter) -> Iterator[dict[str, Any]]:
+def _sample_rows(context: Context, query: str, options: _Filter) -> Iterator[dict[str, Any]]:
     """Yields the rows of a query for each label. As in APOC, a node counts once for each of its labels."""
     counts, types = Counts.read(context), options.rels or options.include_rels
     limit = options.max_rels if options.max_rels >= 0 else sum(counts.types.values())
@@ -165,7 +165,7 @@ def _sampled(context: Context, query: str, options: _Filter) -> Iterator[dict[st
 def _observed_relationships(context: Context, options: _Filter) -> Iterator[Map]:
     seen = Counter[str]()
     for group, count, observed in map(
-        dict.values, _sampled(context, _SAMPLED_RELATIONSHIPS, options)
+        dict.values, _sample_rows(context, _SAMPLED_RELATIONSHIPS, options)
     ):
         yield {"group": group, "key": None, "type": "NULL", "count": count}
         remaining = None if options.max_rels < 0 else max(0, options.max_rels - seen[str(group)])
@@ -185,7 +185,7 @@ def counted_node_properties(context: Context, config: Map = EMPTY) -> Iterator[C
     `includeRels`, `excludeLabels`, `excludeRels`, `sample` (1000; -1: all), `maxRels` (100).
     """
     required = _required(context, "NODE")
-    for usage in _usages(_sampled(context, _SAMPLED_NODES, read_options(config, _Filter))):
+    for usage in _usages(_sample_rows(context, _SAMPLED_NODES, read_options(config, _Filter))):
         is_required = usage.is_required(required)
         yield CountedNodeProperty(
             usage.name,

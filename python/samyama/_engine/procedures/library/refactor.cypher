@@ -1,7 +1,7 @@
-// APOC reports a failure in the column `error`, and leaves half of the change. Here the statement fails.
-// A user who cannot read all properties is not allowed to replace an entity.
+// APOC reports a failure in the column `error`, and leaves the change partly applied. Here the statement fails. A user
+// who cannot read all properties is not allowed to replace an entity.
 
-// Replace a relationship by one that begins at another node.
+// Recreate a relationship with a different start node.
 apoc.refactor.from(rel :: RELATIONSHIP, newNode :: NODE) :: (input :: INTEGER, output :: RELATIONSHIP, error :: STRING) -- WRITE
     CALL samyama.seesEverything() YIELD everything
     CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
@@ -9,7 +9,7 @@ apoc.refactor.from(rel :: RELATIONSHIP, newNode :: NODE) :: (input :: INTEGER, o
     WITH rel, id(rel) AS input, $newNode AS from, type(rel) AS type, endNode(rel) AS to, properties(rel) AS properties
     DELETE rel CREATE (from)-[output:$(type)]->(to) SET output = properties RETURN input, output, null AS error
 
-// Replace a relationship by one that ends at another node.
+// Recreate a relationship with a different end node.
 apoc.refactor.to(rel :: RELATIONSHIP, endNode :: NODE) :: (input :: INTEGER, output :: RELATIONSHIP, error :: STRING) -- WRITE
     CALL samyama.seesEverything() YIELD everything
     CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
@@ -17,7 +17,7 @@ apoc.refactor.to(rel :: RELATIONSHIP, endNode :: NODE) :: (input :: INTEGER, out
     WITH rel, id(rel) AS input, startNode(rel) AS from, type(rel) AS type, $endNode AS to, properties(rel) AS properties
     DELETE rel CREATE (from)-[output:$(type)]->(to) SET output = properties RETURN input, output, null AS error
 
-// Replace a relationship by one in the other direction.
+// Recreate a relationship in the opposite direction.
 apoc.refactor.invert(rel :: RELATIONSHIP) :: (input :: INTEGER, output :: RELATIONSHIP, error :: STRING) -- WRITE
     CALL samyama.seesEverything() YIELD everything
     CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
@@ -25,7 +25,7 @@ apoc.refactor.invert(rel :: RELATIONSHIP) :: (input :: INTEGER, output :: RELATI
     WITH rel, id(rel) AS input, endNode(rel) AS from, type(rel) AS type, startNode(rel) AS to, properties(rel) AS properties
     DELETE rel CREATE (from)-[output:$(type)]->(to) SET output = properties RETURN input, output, null AS error
 
-// Replace a relationship by one of another type.
+// Recreate a relationship with a different type.
 apoc.refactor.setType(rel :: RELATIONSHIP, newType :: STRING) :: (input :: INTEGER, output :: RELATIONSHIP, error :: STRING) -- WRITE
     CALL samyama.seesEverything() YIELD everything
     CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
@@ -58,7 +58,8 @@ apoc.refactor.extractNode(rels :: ANY, labels :: LIST<STRING>, outType :: STRING
     DELETE rel CREATE (from)-[:$($inType)]->(output:$($labels))-[:$($outType)]->(to) SET output = properties
     RETURN input, output, null AS error
 
-// Replace a property by true or false if it is in one of the lists. It stays if it is in both, and is removed if it is in none.
+// Convert a property to true or false according to which list contains it. It is unchanged if both do, and removed if
+// neither does.
 apoc.refactor.normalizeAsBoolean(entity :: ANY, propertyKey :: STRING, trueValues :: LIST<ANY>, falseValues :: LIST<ANY>) :: VOID -- WRITE
     CALL samyama.seesEverything() YIELD everything
     CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])

@@ -18,7 +18,7 @@ class Counts:
 
     labels: dict[str, int] = field(default_factory=dict)
     types: dict[str, int] = field(default_factory=dict)
-    #: For a label and a type, the numbers of the relationships that start and that end at such nodes.
+    #: Outgoing and incoming relationship counts, by label and type.
     patterns: dict[tuple[str, str], tuple[int, int]] = field(default_factory=dict)
 
     @classmethod
@@ -34,7 +34,9 @@ class Counts:
         return counts
 
     def sample_of(self, label: str, size: int) -> dict[str, Any]:
-        """Returns the parameters of ``SAMPLED_NODES``. As in APOC, fewer than twice ``size`` nodes are all taken."""
+        """Returns the parameters of ``SAMPLED_NODES``. As in APOC, all nodes are used if there are fewer than twice
+        ``size``.
+        """
         if size == 0 or size < -1:
             raise ProcedureError("`sample` must be positive, or -1 for all nodes")
         step = 1 if size == -1 else max(1, self.labels[label] // size)

@@ -1,7 +1,7 @@
 """Starts worker processes, and leases each to one session at a time.
 
 All open calls of a session share its worker. So a statement never waits for a second one on the same node, nor do its
-inner transactions or the parts of a composite query. A worker that is killed fails no other client.
+inner transactions or the parts of a composite query. Killing a worker affects no other client.
 """
 
 from __future__ import annotations
@@ -193,10 +193,10 @@ class _WorkerCall:
     def __init__(self, pool: WorkerPool, worker: _Worker, context: Context) -> None:
         self._pool, self._worker, self._context = pool, worker, context
         #: The remaining compute time, excluding waits for queries and for the client.
-        self._left_s = pool.settings.timeout_ms / 1000
+        self._remaining_s = pool.settings.timeout_ms / 1000
         #: Set while the worker computes.
         self._deadline: float | None = None
-        self._end, self._theirs = socket.socketpair()
+        self._end, self._worker_socket = socket.socketpair()
         self._channel = Channel(self._end, self._check)
 
     def _check(self) -> None:
@@ -211,11 +211,11 @@ class _WorkerCall:
 
     def exchange(self, message: object) -> Request[Any]:
         """Sends a message, and returns the next request of the worker."""
-        self._deadline = time.monotonic() + self._left_s
+        self._deadline = time.monotonic() + self._remaining_s
         try:
-            if self._theirs.fileno() >= 0:
-                with self._theirs:
-                    socket.send_fds(self._worker.control, [b"c"], [self._theirs.fileno()])
+            if self._worker_socket.fileno() >= 0:
+                with self._worker_socket:
+                    socket.send_fds(self._worker.control, [b"c"], [self._worker_socket.fileno()])
             self._channel.send(message)
             request: Request[Any] = self._channel.receive(self._admit)
         except OSError:
@@ -227,18 +227,18 @@ class _WorkerCall:
             raise ProcedureError(
                 f"it needs more memory than {limit} (procedures.worker_memory_bytes_max)"
             )
-        self._left_s, self._deadline = self._deadline - time.monotonic(), None
+        self._remaining_s, self._deadline = self._deadline - time.monotonic(), None
         return request
 
     def close(self) -> None:
         """Waits until the code has returned. Kills the worker if it does not, or if its state is in doubt."""
         has_failed = self._deadline is not None and not self._context.has_ended()
-        with self._end, self._theirs, suppress(OSError):
-            if not has_failed and self._returns():
+        with self._end, self._worker_socket, suppress(OSError):
+            if not has_failed and self._wait_for_return():
                 return
         self._worker.kill()
 
-    def _returns(self) -> bool:
+    def _wait_for_return(self) -> bool:
         """Waits for running code only if the session has other calls, which killing the worker would fail.
 
         For example, a client discards one of two open results, whose next rows are being prefetched.
@@ -258,7 +258,7 @@ class _WorkerCall:
 
 @dataclass(frozen=True)
 class InWorker:
-    """A procedure or function of the operator. See ``samyama._engine.procedures.host.Hosted``."""
+    """A user-defined procedure or function in a worker. See ``samyama._engine.procedures.host.Hosted``."""
 
     pool: WorkerPool
     declaration: Procedure

@@ -26,7 +26,7 @@ from typing import Any
 import msgspec
 
 from samyama._engine.procedures.context import ProcedureError
-from samyama._engine.procedures.host import Rows, described, send_rows
+from samyama._engine.procedures.host import Rows, describe_error, send_rows
 from samyama._engine.procedures.requests import Fail, OutOfMemory, Request, Send
 from samyama._engine.procedures.user_code import UserCode, check_declaration, checked_rows
 from samyama._engine.workers.channel import RETURNED, Channel
@@ -36,28 +36,28 @@ __all__: list[str] = []
 
 #: Workers run at a lower priority than the node's threads.
 NICENESS = 10
-#: Reference cycles are collected after a call if the worker has grown by this share of its memory limit.
-GARBAGE_SHARE_MAX = 1 / 64
+#: Reference cycles are collected after a call if the worker has grown by this fraction of its memory limit.
+GARBAGE_FRACTION_MAX = 1 / 64
 
 
 class _CallEnded(BaseException):
     """Unwinds a procedure whose statement needs no more rows. ``except Exception`` does not catch it."""
 
 
-class _Leftovers:
+class _CallCleanup:
     """Cleans up state leaked by a call, which could fail a later session's statement."""
 
     def __init__(self, memory_bytes_max: int) -> None:
-        self._growth_bytes_max = memory_bytes_max * GARBAGE_SHARE_MAX
-        self._least_bytes = data_bytes()
+        self._growth_bytes_max = memory_bytes_max * GARBAGE_FRACTION_MAX
+        self._baseline_bytes = data_bytes()
 
     def remove(self) -> None:
         signal.setitimer(signal.ITIMER_REAL, 0)
         size_bytes = data_bytes()
-        self._least_bytes = min(self._least_bytes, size_bytes)
-        if size_bytes - self._least_bytes > self._growth_bytes_max:
+        self._baseline_bytes = min(self._baseline_bytes, size_bytes)
+        if size_bytes - self._baseline_bytes > self._growth_bytes_max:
             gc.collect()
-            self._least_bytes = data_bytes()
+            self._baseline_bytes = data_bytes()
 
 
 def main() -> None:
@@ -70,18 +70,18 @@ def main() -> None:
         by_name, code_hash = _load(modules)
     except BaseException as error:
         traceback.print_exc()
-        Channel(control).send(described(error))
+        Channel(control).send(describe_error(error))
         return
     declared = [msgspec.msgpack.encode(code.declaration) for code in by_name.values()]
     # A collection then need not visit the objects of the imports.
     gc.freeze()
-    leftovers = _Leftovers(memory_bytes_max)
+    cleanup = _CallCleanup(memory_bytes_max)
     Channel(control).send((code_hash, declared))
     while descriptors := socket.recv_fds(control, 1, 1)[1]:
         end = socket.socket(fileno=descriptors[0])
         end.set_inheritable(False)
         try:
-            threading.Thread(target=_serve, args=(end, by_name, leftovers), daemon=True).start()
+            threading.Thread(target=_serve, args=(end, by_name, cleanup), daemon=True).start()
         except RuntimeError:
             _reject(end)
 
@@ -118,8 +118,8 @@ def _import(written: str, number: int) -> ModuleType:
     return module
 
 
-def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Leftovers) -> None:
-    """Runs one call, and tells the node when the code has returned."""
+def _serve(end: socket.socket, by_name: Mapping[str, UserCode], cleanup: _CallCleanup) -> None:
+    """Runs one call, and notifies the node when the code has returned."""
     channel, process = Channel(end), os.getpid()
 
     def send(message: Request[Any]) -> None:
@@ -144,12 +144,12 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Left
                 return
             with closing(checked_rows(by_name[name], request, values, database_uuid)) as rows:
                 send(_last_request(rows, request))
-        leftovers.remove()
+        cleanup.remove()
         end.sendall(RETURNED)
 
 
 def _reject(end: socket.socket) -> None:
-    """Fails a call whose arguments, or the stack of whose thread, would exceed the memory limit."""
+    """Fails a call whose arguments or thread stack would exceed the memory limit."""
     with end, suppress(ConnectionError):
         Channel(end).send(OutOfMemory())
         # The node reads the reply only after it has sent all arguments.
@@ -167,7 +167,7 @@ def _last_request(rows: Rows, request: Send) -> Request[None]:
     except BaseException as error:
         if not isinstance(error, ProcedureError):
             traceback.print_exc()
-        return Fail(described(error))
+        return Fail(describe_error(error))
 
 
 if __name__ == "__main__":

@@ -45,7 +45,7 @@ def without(catalog: Catalog, names: Collection[str]) -> Catalog:
     )
 
 
-def _held(privileges: Iterable[dict[str, Any]]) -> set[tuple[str, str]]:
+def _role_privileges(privileges: Iterable[dict[str, Any]]) -> set[tuple[str, str]]:
     """Return each privilege as its command up to ``TO``, and its role."""
     return {(privilege_command(privilege), privilege["roles"][0]) for privilege in privileges}
 
@@ -64,7 +64,7 @@ def _built_in() -> list[dict[str, Any]]:
 
 def _built_in_access() -> set[tuple[str, str]]:
     """Return the privileges that let non-administrators access the databases of a new cluster."""
-    return _held(
+    return _role_privileges(
         privilege
         for privilege in _built_in()
         if privilege["action"] == "access" and privilege["roles"] != ["admin"]
@@ -72,8 +72,10 @@ def _built_in_access() -> set[tuple[str, str]]:
 
 
 def has_built_in_roles(catalog: Catalog) -> bool:
-    """Return whether the roles are those of a new cluster, before or after :func:`access_revocations`."""
-    is_unchanged = _held(catalog.privileges) | _built_in_access() == _held(_built_in())
+    """Return whether the roles are a new cluster's defaults, before or after :func:`access_revocations`."""
+    is_unchanged = _role_privileges(catalog.privileges) | _built_in_access() == _role_privileges(
+        _built_in()
+    )
     return is_unchanged and catalog.roles.keys() == BUILT_IN_ROLES.keys()
 
 
@@ -107,7 +109,7 @@ def denials(
             for privilege in catalog.privileges
             if privilege["denied"] and privilege["graph"] in graphs
         ]
-        for command, role in _held(denied):
+        for command, role in _role_privileges(denied):
             names = [
                 name
                 for name, former in current.roles.items()
@@ -122,7 +124,7 @@ def denials(
 def _home_denials_still_apply(saved: Catalog, current: Catalog, name: str) -> bool:
     """Return whether the DENYs on ``HOME`` still exist, and the database ``name`` is still the home of its users."""
     before, now = (
-        _held(
+        _role_privileges(
             privilege
             for privilege in catalog.privileges
             if privilege["denied"] and privilege["graph"] == "HOME"
@@ -150,22 +152,22 @@ def nested_composites(catalog: Catalog) -> list[dict[str, Any]]:
     ]
 
 
-def _kept_roles(saved: Catalog, current: Catalog) -> set[str]:
-    """Return the roles that the backup lacks, and that a user who stays in the new cluster needs."""
+def _retained_roles(saved: Catalog, current: Catalog) -> set[str]:
+    """Return the roles that the backup lacks but a retained user needs."""
     remaining_users = (user for name, user in current.users.items() if name not in saved.users)
     return {role for user in remaining_users for role in user["roles"]} - saved.roles.keys()
 
 
-def _wanted(saved: Catalog, current: Catalog) -> set[tuple[str, str]]:
-    retained_roles = _kept_roles(saved, current)
-    return _held(saved.privileges) | {
-        grant for grant in _held(current.privileges) if grant[1] in retained_roles
+def _desired_privileges(saved: Catalog, current: Catalog) -> set[tuple[str, str]]:
+    retained_roles = _retained_roles(saved, current)
+    return _role_privileges(saved.privileges) | {
+        grant for grant in _role_privileges(current.privileges) if grant[1] in retained_roles
     }
 
 
 def expected_privileges(saved: Catalog, current: Catalog) -> set[str]:
     """Return the rows of SHOW PRIVILEGES AS COMMANDS after :func:`catalog_commands`."""
-    return set(_grants(_wanted(saved, current)))
+    return set(_grants(_desired_privileges(saved, current)))
 
 
 def catalog_commands(saved: Catalog, current: Catalog) -> Iterator[Command]:
@@ -179,7 +181,7 @@ def catalog_commands(saved: Catalog, current: Catalog) -> Iterator[Command]:
         yield "CREATE ROLE $role", {"role": role}
     for name, user in saved.users.items():
         yield from _user(user, current.users.get(name))
-    held, desired = _held(current.privileges), _wanted(saved, current)
+    held, desired = _role_privileges(current.privileges), _desired_privileges(saved, current)
     # A DENY to a role of the first user is only safe once the other administrators have their privileges.
     for grant in sorted(_grants(desired - held), key=lambda grant: grant.startswith("DENY")):
         yield grant, {}
@@ -187,7 +189,7 @@ def catalog_commands(saved: Catalog, current: Catalog) -> Iterator[Command]:
     for name in current.users.keys() & saved.users.keys():
         for role in set(current.users[name]["roles"]) - set(saved.users[name]["roles"]):
             yield "REVOKE ROLE $role FROM $user", {"role": role, "user": name}
-    for role in sorted(current.roles.keys() - saved.roles.keys() - _kept_roles(saved, current)):
+    for role in sorted(current.roles.keys() - saved.roles.keys() - _retained_roles(saved, current)):
         yield "DROP ROLE $role", {"role": role}
     for name, database in saved.databases.items():
         if database.group is not None or database.read_only:

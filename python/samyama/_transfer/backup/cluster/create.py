@@ -60,7 +60,7 @@ def _copy_all(
     for _ in range(ROUNDS_MAX):
         members = list_members(client)
         Download(SYSTEM_DATABASE, 0, system, timeout_s, progress).run(members)
-        selected = _chosen(Catalog.read(system), names)
+        selected = _select_databases(Catalog.read(system), names)
         missing = [
             database
             for database in selected.values()
@@ -84,7 +84,7 @@ def _copy_all(
     )
 
 
-def _chosen(catalog: Catalog, names: Sequence[str]) -> dict[str, DatabaseNode]:
+def _select_databases(catalog: Catalog, names: Sequence[str]) -> dict[str, DatabaseNode]:
     """Return the databases with these names, or all if there are no names."""
     requested = {name.lower() for name in names}
     if unknown := requested - {SYSTEM_DATABASE, *catalog.standard}:

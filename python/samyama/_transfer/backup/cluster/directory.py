@@ -14,11 +14,11 @@ import msgspec
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.directory import create_private, sync_directory
 from samyama._ops.cluster.seeding import GraphSeed
-from samyama._ops.inspect import Damage
+from samyama._ops.inspect import Corruption
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.graphs import load_graph
-from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.errors import CorruptBackup
 from samyama._transfer.pipeline import Progress
 
 __all__ = ["BackupDirectory", "SavedGraph", "graph_path", "open_sealed", "sealed", "write_manifest"]
@@ -43,7 +43,7 @@ class SavedGraph(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
 
     @classmethod
     def of(cls, database: str, path: Path) -> SavedGraph:
-        """Describe a file. Raises: Damage, OSError."""
+        """Describe a file. Raises: Corruption, OSError."""
         with GraphFile(path) as graph, path.open("rb") as file:
             return cls(
                 database=database,
@@ -82,19 +82,19 @@ def sealed(content: msgspec.Struct) -> bytes:
 
 
 def open_sealed(content: bytes, type: type[T], expected: tuple[str, int], name: object) -> T:
-    """Parse the output of :func:`sealed`, checking its format and version. Raises: BackupDamaged."""
+    """Parse the output of :func:`sealed`, checking its format and version. Raises: CorruptBackup."""
     text = content.rpartition(b"\nsha256 ")[0]
     if _with_checksum(text) != content:
-        raise BackupDamaged(f"{name}: checksum mismatch")
+        raise CorruptBackup(f"{name}: checksum mismatch")
     try:
         header = msgspec.json.decode(text, type=_Header)
         if (header.format, header.version) != expected:
-            raise BackupDamaged(
+            raise CorruptBackup(
                 f"{name}: expected format {expected[0]} {expected[1]}, got {header.format} {header.version}"
             )
         return msgspec.json.decode(text, type=type)
     except msgspec.DecodeError as error:
-        raise BackupDamaged(f"{name}: {error}") from None
+        raise CorruptBackup(f"{name}: {error}") from None
 
 
 def write_manifest(directory: Path, databases: list[str], program: str, began: datetime) -> None:
@@ -116,11 +116,11 @@ def _read_manifest(path: Path) -> _Manifest:
     try:
         return open_sealed(path.read_bytes(), _Manifest, (FORMAT, VERSION), path)
     except FileNotFoundError:
-        raise BackupDamaged(f"{path} is missing, so this is not a complete backup") from None
+        raise CorruptBackup(f"{path} is missing, so this is not a complete backup") from None
 
 
 class BackupDirectory:
-    """A cluster backup on disk. Raises: BackupDamaged: its manifest is missing or corrupt."""
+    """A cluster backup on disk. Raises: CorruptBackup: its manifest is missing or corrupt."""
 
     def __init__(self, path: Path) -> None:
         manifest = _read_manifest(path / MANIFEST)
@@ -132,7 +132,7 @@ class BackupDirectory:
         #: By database name, including ``system``.
         self.graphs = {graph.database: graph for graph in manifest.graphs}
         if SYSTEM_DATABASE not in self.graphs:
-            raise BackupDamaged(f"{path / MANIFEST} does not list `{SYSTEM_DATABASE}`")
+            raise CorruptBackup(f"{path / MANIFEST} does not list `{SYSTEM_DATABASE}`")
 
     @property
     def databases(self) -> list[str]:
@@ -140,32 +140,32 @@ class BackupDirectory:
         return [name for name in self.graphs if name != SYSTEM_DATABASE]
 
     def seed(self, database: str) -> GraphSeed:
-        """Compare the file of a database with the manifest, and return it. Raises: BackupDamaged."""
+        """Compare the file of a database with the manifest, and return it. Raises: CorruptBackup."""
         path, listed = graph_path(self.path, database), self.graphs[database]
         try:
             found = SavedGraph.of(database, path)
         except FileNotFoundError:
-            raise BackupDamaged(f"{path} is missing") from None
-        except Damage as damage:
-            raise BackupDamaged(str(damage)) from None
+            raise CorruptBackup(f"{path} is missing") from None
+        except Corruption as corruption:
+            raise CorruptBackup(str(corruption)) from None
         if found.size_bytes != listed.size_bytes:
-            raise BackupDamaged(
+            raise CorruptBackup(
                 f"{path} has {found.size_bytes:,} bytes, expected {listed.size_bytes:,}"
             )
         if found != listed:
-            raise BackupDamaged(f"{path} does not match {MANIFEST}")
+            raise CorruptBackup(f"{path} does not match {MANIFEST}")
         return GraphSeed(path, found.fingerprint, found.size_bytes)
 
     @cached_property
     def catalog(self) -> Catalog:
-        """The copy of ``system``. Raises: BackupDamaged."""
+        """The copy of ``system``. Raises: CorruptBackup."""
         path = self.seed(SYSTEM_DATABASE).path
         try:
             catalog = Catalog.read(path)
         except (OSError, msgspec.ValidationError) as error:
-            raise BackupDamaged(f"{path}: {error}") from None
+            raise CorruptBackup(f"{path}: {error}") from None
         if unknown := set(self.databases) - catalog.standard.keys():
-            raise BackupDamaged(f"{path} does not list the database `{min(unknown)}`")
+            raise CorruptBackup(f"{path} does not list the database `{min(unknown)}`")
         return catalog
 
     def verify(self, progress: Progress) -> list[str]:
@@ -178,8 +178,8 @@ class BackupDirectory:
                     _ = self.catalog
                 else:
                     load_graph(self.seed(name).path)
-            except BackupDamaged as damage:
-                problems.append(str(damage))
+            except CorruptBackup as corruption:
+                problems.append(str(corruption))
             except OSError as error:
                 problems.append(f"{graph_path(self.path, name)}: {error.strerror or error}")
         return problems

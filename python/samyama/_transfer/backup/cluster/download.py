@@ -44,7 +44,7 @@ class Download:
         """
 
         def attempt() -> None:
-            if problems := self._ask_all(members):
+            if problems := self._try_members(members):
                 self.progress(f"{self.database}: {problems[0]}")
                 raise Unavailable(
                     "\n  ".join([f"no member can send `{self.database}`:", *problems])
@@ -55,7 +55,7 @@ class Download:
         except Unavailable as error:
             raise Rejected(error.message) from None
 
-    def _ask_all(self, members: list[Member]) -> list[str]:
+    def _try_members(self, members: list[Member]) -> list[str]:
         """Return the errors, or an empty list on success."""
         problems: list[str] = []
         stopped: dict[Member, tuple[int, ...]] = {}
@@ -74,9 +74,9 @@ class Download:
         if stopped and problems:
             advice = "It is stopped, so any member may have its last writes. START DATABASE needs only a majority."
             return [*problems, advice]
-        return problems or self._take_newest(stopped)
+        return problems or self._download_newest(stopped)
 
-    def _take_newest(self, stopped: dict[Member, tuple[int, ...]]) -> list[str]:
+    def _download_newest(self, stopped: dict[Member, tuple[int, ...]]) -> list[str]:
         """The log with the highest last entry has every committed entry (Raft's election restriction)."""
         problems = []
         for member in [member for member, last in stopped.items() if last == max(stopped.values())]:
@@ -96,8 +96,8 @@ class Download:
         self.commit_us = replica.commit_us
         with create_private(self.path, may_exist=True) as file:
             unsynced_bytes = 0
-            for piece in replica.pieces:
-                unsynced_bytes += file.write(piece)
+            for chunk in replica.chunks:
+                unsynced_bytes += file.write(chunk)
                 if unsynced_bytes >= UNSYNCED_BYTES_MAX:
                     os.fsync(file.fileno())
                     unsynced_bytes = 0

@@ -39,7 +39,7 @@ __all__ = ["Restore"]
 class Restore:
     """One restore into a running cluster, all of whose members must be reachable.
 
-    The constructor and the methods raise BackupDamaged, SamyamaError or OSError if nothing
+    The constructor and the methods raise CorruptBackup, SamyamaError or OSError if nothing
     was changed, and Unfinished otherwise.
     """
 
@@ -66,7 +66,7 @@ class Restore:
         saved, current = without(self._saved, absent), self._current_catalog()
         unfinished = self._check_new(saved, current, seeds)
         self._dry_run_catalog(saved, current, unfinished)
-        with self._changing():
+        with self._report_unfinished():
             if DEFAULT_DATABASE in current.databases.keys() - unfinished:
                 self._drop_default()
             self._commit(access_revocations())
@@ -102,12 +102,12 @@ class Restore:
         if any(alias["name"] == name for alias in current.aliases):
             raise Rejected(f"an alias has the name `{name}`: choose another one with --as")
         if name in current.databases and not self._is_unfinished(current.databases[name], seed):
-            raise Rejected(_exists(current.databases[name]))
+            raise Rejected(_exists_error(current.databases[name]))
         # A GRANT on all databases applies to the copy, so it must have the DENYs of its source.
         denied, skipped = denials(
             [self._saved, *self._backup.other_catalogs], current, source, name
         )
-        with self._changing():
+        with self._report_unfinished():
             if name not in current.databases:
                 is_free = all(
                     database.uuid != saved.uuid for database in current.databases.values()
@@ -133,19 +133,19 @@ class Restore:
         return bool(database.seeding) and self._seeder.has_copy(database.name, seed.fingerprint)
 
     def _check_new(self, saved: Catalog, current: Catalog, seeds: dict[str, Seed]) -> set[str]:
-        """Reject a cluster that has anything to lose. Returns the databases that this restore has created before."""
+        """Reject a cluster that is not empty. Returns the databases that this restore has created before."""
         unfinished = set()
         for name, database in current.databases.items():
             if name in seeds and database.uuid == saved.databases[name].uuid and database.seeding:
                 if not self._is_unfinished(database, seeds[name]):
-                    raise Rejected(_exists(database))
+                    raise Rejected(_exists_error(database))
                 unfinished.add(name)
             elif name == DEFAULT_DATABASE and database.group == 1 and not database.stopped:
                 self._check_default_is_empty()
             else:
-                raise _not_new(f"it has the database `{name}`")
+                raise _not_new_error(f"it has the database `{name}`")
         if len(current.users) > 1 or current.aliases or not has_built_in_roles(current):
-            raise _not_new("it has users, roles, privileges or aliases of its own")
+            raise _not_new_error("it has users, roles, privileges or aliases of its own")
         for name in current.users:
             if saved.users.get(name, {}).get("suspended"):
                 raise Rejected(
@@ -173,7 +173,7 @@ class Restore:
             with self._client.session(database=DEFAULT_DATABASE) as session:
                 require_empty(session)
         except NotEmpty as error:
-            raise _not_new(f"`{DEFAULT_DATABASE}`: {error}") from None
+            raise _not_new_error(f"`{DEFAULT_DATABASE}`: {error}") from None
 
     def _drop_default(self) -> None:
         """Drop the empty database of a new cluster, unless a client writes to it at the last moment."""
@@ -196,7 +196,7 @@ class Restore:
         *,
         keeps_uuid: bool,
     ) -> None:
-        new = self._fitted(name, saved)
+        new = self._fit_topology(name, saved)
         id = self._seeder.send(
             seed, lambda text: self._progress(f"{name}: {text}"), self._future_host(new)
         )
@@ -213,8 +213,8 @@ class Restore:
         }
         self._commit([(statement, parameters), *((denial, {}) for denial in denied)])
 
-    def _fitted(self, name: str, saved: DatabaseNode) -> DatabaseNode:
-        """Return a new database with the saved topology, as far as this cluster has the members for it."""
+    def _fit_topology(self, name: str, saved: DatabaseNode) -> DatabaseNode:
+        """Return a new database with the saved topology, reduced if this cluster is too small."""
         if saved.primaries_count is None:
             return DatabaseNode(name)
         members = self._seeder.members
@@ -228,7 +228,9 @@ class Restore:
             self._current_catalog().standard.values(), key=lambda database: database.group or 0
         )
         votes = {member.id: member.is_voter for member in self._seeder.members}
-        placement = place([database.demand() for database in (*by_age, new)], votes, set())[-1]
+        placement = place(
+            [database.placement_request() for database in (*by_age, new)], votes, set()
+        )[-1]
         return next(iter(placement.primaries), None)
 
     def _warn_about_capacity(self, current: Catalog, saved: dict[str, DatabaseNode]) -> None:
@@ -259,7 +261,7 @@ class Restore:
             transaction.commit()
 
     @contextmanager
-    def _changing(self) -> Iterator[None]:
+    def _report_unfinished(self) -> Iterator[None]:
         """Turn a failure after the first change into Unfinished."""
         try:
             yield
@@ -290,14 +292,14 @@ def _run(
             raise Rejected(f"this privilege cannot be restored: {min(different)}")
 
 
-def _not_new(why: str) -> Rejected:
+def _not_new_error(reason: str) -> Rejected:
     return Rejected(
-        f"the cluster is not new: {why}. A restore replaces nothing."
+        f"the cluster is not new: {reason}. A restore replaces nothing."
         " Use a new cluster, or restore one database with --database and --as"
     )
 
 
-def _exists(database: DatabaseNode) -> str:
+def _exists_error(database: DatabaseNode) -> str:
     if database.seeding:
         return (
             f"the database `{database.name}` is left over from an unfinished restore or import, and no member has the"

@@ -6,10 +6,10 @@ from pathlib import Path
 
 from samyama.errors import CheckFailed
 
-__all__ = ["Damage"]
+__all__ = ["Corruption"]
 
 
-class Damage(CheckFailed):
+class Corruption(CheckFailed):
     """A file does not conform to its format.
 
     Attributes: file, offset (bytes from the start of the file), what (a description).
@@ -19,5 +19,5 @@ class Damage(CheckFailed):
         super().__init__(f"{file}, offset {offset}: {what}")
         self.file, self.offset, self.what = Path(file), offset, what
 
-    def __reduce__(self) -> tuple[type[Damage], tuple[Path, int, str]]:
+    def __reduce__(self) -> tuple[type[Corruption], tuple[Path, int, str]]:
         return type(self), (self.file, self.offset, self.what)

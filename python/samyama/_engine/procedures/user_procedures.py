@@ -12,10 +12,10 @@ from samyama._engine.procedures import defined
 from samyama._engine.procedures.defined import Definition, Definitions
 from samyama._engine.procedures.host import Hosted, entry_of
 
-__all__ = ["OwnProcedures"]
+__all__ = ["UserProcedures"]
 
 
-class OwnProcedures:
+class UserProcedures:
     """Reads ``procedures.file``, and starts a worker for ``procedures.modules``.
 
     Raises: ValueError: the file or a module is invalid; the message names the setting.

@@ -1,4 +1,4 @@
-"""Checks what the schema cannot express, above all rules between several settings. Each violation is one sentence."""
+"""Validates rules that the schema cannot express, mainly those involving several settings."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import msgspec
 
 from samyama._engine.config.schema import Oidc, Settings
 
-__all__ = ["contradictions"]
+__all__ = ["find_violations"]
 
 CLUSTER_SIZES = (1, 3, 5, 7)
 PORT_MAX = 65_535
@@ -19,13 +19,13 @@ NUMBER_MAX = (1 << 63) - 1
 CLUSTER_ID_DIGITS = 32
 
 
-def contradictions(settings: Settings) -> Iterator[str]:
-    """Yield a sentence for each violated rule, with the key and the expected value.
+def find_violations(settings: Settings) -> Iterator[str]:
+    """Yield a message for each violated rule, with the key and the expected value.
 
     If this yields nothing, the engine accepts the settings.
     """
     yield from _numbers(settings)
-    yield from _times(settings)
+    yield from _timeouts(settings)
     yield from _addresses(settings)
     yield from _cluster(settings)
     for address in settings.load.csv_web_allowed:
@@ -46,7 +46,7 @@ def contradictions(settings: Settings) -> Iterator[str]:
             f"tls.peers = {tls.peers}: this needs tls.certificate_file, tls.key_file and tls.ca_file"
         )
     yield from _peers(settings)
-    yield from _exposed(settings)
+    yield from _exposure(settings)
     yield from _tokens(settings)
 
 
@@ -69,13 +69,11 @@ def _tokens(settings: Settings) -> Iterator[str]:
         yield "oidc.groups_claim and oidc.group_roles must be set together"
 
 
-def _exposed(settings: Settings) -> Iterator[str]:
+def _exposure(settings: Settings) -> Iterator[str]:
     """Check that a node reachable from other machines uses authentication and encryption."""
     risks = []
     if settings.security.authentication == "off":
-        risks.append(
-            "security.authentication is off, so everyone could read and change the database"
-        )
+        risks.append("security.authentication is off, so anyone could read and change the database")
     if not settings.tls.certificate_file or settings.tls.clients == "off":
         risks.append(
             "there is no TLS (tls.certificate_file), so passwords and data could be intercepted"
@@ -95,13 +93,13 @@ def _peers(settings: Settings) -> Iterator[str]:
         return
     if not cluster.secret_file:
         yield (
-            f"listen.peer = {address}: without a secret everyone who can reach this address can take the cluster over;"
+            f"listen.peer = {address}: without a secret anyone who can reach this address can take the cluster over;"
             " set cluster.secret_file to a file with the same secret on all nodes"
             " (`head -c 32 /dev/urandom | base64`), or listen.insecure = true to allow this"
         )
     elif cluster.allow_unauthenticated_peers:
         yield (
-            f"listen.peer = {address}: cluster.allow_unauthenticated_peers = true lets everyone in who can reach this"
+            f"listen.peer = {address}: cluster.allow_unauthenticated_peers = true admits anyone who can reach this"
             " address; set listen.insecure = true, too, for as long as that is needed"
         )
 
@@ -113,7 +111,7 @@ def _numbers(settings: Settings) -> Iterator[str]:
                 yield f"{section.name}.{key}: {value} is above {NUMBER_MAX}"
 
 
-def _times(settings: Settings) -> Iterator[str]:
+def _timeouts(settings: Settings) -> Iterator[str]:
     raft = settings.raft
     if raft.election_timeout_ms_min >= raft.election_timeout_ms_max:
         yield "raft.election_timeout_ms_min must be below raft.election_timeout_ms_max"
