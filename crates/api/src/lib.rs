@@ -73,7 +73,7 @@ pub struct TransactionOptions {
     pub impersonated_user: Option<Arc<str>>,
     pub notifications_minimum_severity: Option<Arc<str>>,
     pub notifications_disabled: Vec<Arc<str>>,
-    /// When this server had received the whole request. None if that is not known. It is not part of the message.
+    /// When the request was fully received, if known. Not part of the message.
     pub received: Option<Instant>,
     /// Metadata added by a forwarding member. Null for a direct connection.
     pub forward: Value,

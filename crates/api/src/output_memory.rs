@@ -1,7 +1,7 @@
 //! Charges the memory of an encoder before it is allocated.
 //!
-//! The size of a row says little about the size of its encoding: values share their parts, entities are only ids, and JSON
-//! takes six bytes for a control character.
+//! The size of a row says little about the size of its encoding: values share their parts, entities are only
+//! ids, and JSON takes six bytes for a control character.
 
 use std::sync::Arc;
 

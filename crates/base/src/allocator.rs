@@ -1,5 +1,5 @@
-//! The global allocator. It counts what each thread allocates and frees, so that the memory of a statement is measured and not
-//! estimated (decision 0539).
+//! The global allocator. It counts what each thread allocates and frees, so that the memory of a statement is
+//! measured and not estimated (decision 0539).
 //!
 //! The allocator is installed here and not by each program, because the memory limits would silently not hold without it. It wraps
 //! mimalloc, because glibc's allocator takes a third of the time of a write: what one thread allocates, another frees.

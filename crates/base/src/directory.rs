@@ -16,8 +16,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use rustix::fs::{self, AtFlags, CWD, FileType, Mode, OFlags};
 use rustix::io::{Errno, retry_on_intr};
 
-/// Opens `/dev/null` in place of each closed standard stream. Otherwise the next file would get that descriptor, and
-/// whatever the process prints would overwrite its content.
+/// Opens `/dev/null` in place of each closed standard stream. Otherwise the next file would get that
+/// descriptor, and whatever the process prints would overwrite its content.
 pub fn reserve_standard_streams() {
     while let Ok(null) = fs::open("/dev/null", OFlags::RDWR, Mode::empty())
         && null.as_raw_fd() <= 2

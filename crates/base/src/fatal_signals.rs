@@ -1,7 +1,7 @@
 //! Runs a report before a fatal signal, such as SIGSEGV, terminates the process (decision 0910).
 //!
-//! A signal handler must not allocate or lock. So it only wakes a thread that was started in advance, and waits for it. An
-//! alarm terminates the process if the report needs a lock that the crashed thread holds.
+//! A signal handler must not allocate or lock. So it only wakes a thread that was started in advance, and
+//! waits for it. An alarm terminates the process if the report needs a lock that the crashed thread holds.
 
 use std::cell::OnceCell;
 use std::ffi::c_int;
@@ -36,8 +36,8 @@ thread_local! {
     static SIGNAL_STACK: OnceCell<SignalStack> = const { OnceCell::new() };
 }
 
-/// Calls `report` with the name of the first fatal signal, and then passes the signal to the previous handler. Only the first
-/// call in a process has an effect.
+/// Calls `report` with the name of the first fatal signal, and then passes the signal to the previous
+/// handler. Only the first call in a process has an effect.
 ///
 /// # Errors
 /// Out of threads or file descriptors.
@@ -50,8 +50,8 @@ pub fn report_with(report: impl FnOnce(&'static str) + Send + 'static) -> io::Re
         }
     })?;
     HANDLER.get_or_init(|| {
-        // SAFETY: All zeros are a valid `sigaction` with an empty mask. `handle` has the signature that is expected without
-        // SA_SIGINFO, and both pointers are valid during the call.
+        // SAFETY: All zeros are a valid `sigaction` with an empty mask. `handle` has the signature that is
+        // expected without SA_SIGINFO, and both pointers are valid during the call.
         let install = |(signal, _): &(c_int, &str)| unsafe {
             let (mut action, mut previous): (libc::sigaction, libc::sigaction) = std::mem::zeroed();
             action.sa_sigaction = handle as extern "C" fn(c_int) as usize;
@@ -77,16 +77,16 @@ extern "C" fn handle(signal: c_int) {
         let _ = rustix::io::write(&handler.reporter, &[index as u8]);
     }
     let _ = rustix::io::retry_on_intr(|| rustix::io::read(&handler.reporter, &mut [0_u8]));
-    // SAFETY: Both functions are async-signal-safe, and the action is one that the system returned. The signal stays blocked
-    // until this handler returns.
+    // SAFETY: Both functions are async-signal-safe, and the action is one that the system returned. The
+    // signal stays blocked until this handler returns.
     unsafe {
         libc::sigaction(signal, &raw const handler.previous[index], null_mut());
         libc::raise(signal);
     }
 }
 
-/// Gives this thread a separate stack for signal handlers, without which none can run after a stack overflow. Rust does this
-/// only in executables. The thread must belong to the engine, not to a host program.
+/// Gives this thread a separate stack for signal handlers, without which none can run after a stack overflow.
+/// Rust does this only in executables. The thread must belong to the engine, not to a host program.
 pub fn prepare_thread() {
     SIGNAL_STACK.with(|stack| _ = stack.get_or_init(SignalStack::install));
 }
@@ -103,8 +103,8 @@ impl SignalStack {
     fn register(&mut self, flags: c_int) {
         let stack =
             libc::stack_t { ss_sp: self.0.as_mut_ptr().cast(), ss_size: SIGNAL_STACK_BYTES, ss_flags: flags };
-        // SAFETY: The allocation has this size, and nothing else uses it. It is thread-local, so `drop` unregisters it on the
-        // same thread before it is freed.
+        // SAFETY: The allocation has this size, and nothing else uses it. It is thread-local, so `drop`
+        // unregisters it on the same thread before it is freed.
         unsafe { libc::sigaltstack(&raw const stack, null_mut()) };
     }
 }

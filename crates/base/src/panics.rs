@@ -3,7 +3,7 @@
 //! A panic is a bug that affects one thread. There are two cases:
 //!
 //! - The work that panicked was *contained* ([`contained`]). Its caller drops everything that the work may
-//!   have left half done, notifies the client, and continues. A comment at each such call says why that is safe.
+//!   have left half done, notifies the client, and continues. A comment at each such call explains why that is safe.
 //! - The work was not contained. Then the state is unknown, or a task is missing that the node
 //!   needs. So the node stops with that reason ([`set_fatal_handler`]), and another member becomes the leader.
 //!

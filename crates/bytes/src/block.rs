@@ -14,16 +14,16 @@ pub fn write_block(value: &impl BorshSerialize, mut out: &mut dyn Write) -> io::
     out.write_all(&content)
 }
 
-/// Reads a block written by [`write_block`]. `what` names the value in errors.
+/// Reads a block written by [`write_block`]. `subject` names the value in errors.
 ///
 /// # Errors
 /// When `input` fails, or the block is corrupt or longer than `bytes_max`.
 pub fn read_block<T: BorshDeserialize>(
     mut input: &mut dyn Read,
-    what: &str,
+    subject: &str,
     bytes_max: usize,
 ) -> io::Result<T> {
-    let corrupt = |reason: &str| io::Error::from(FormatError(format!("{what} {reason}")));
+    let corrupt = |reason: &str| io::Error::from(FormatError(format!("{subject} {reason}")));
     let (length, crc) = <(u32, u32)>::deserialize_reader(&mut input)?;
     if length as usize > bytes_max {
         return Err(corrupt("is too long"));

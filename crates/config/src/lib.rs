@@ -189,8 +189,8 @@ pub enum ReadLevel {
     /// Like `Linearizable`, as long as the clocks of the nodes run at nearly the same rate. The leader can
     /// usually skip the round trip.
     Lease,
-    /// The read sees every write that was acknowledged a chosen time before it began. A client sets that time with
-    /// each transaction, so the configuration does not allow this level.
+    /// The read sees every write that was acknowledged a chosen time before it began. A client sets that time
+    /// with each transaction, so the configuration does not allow this level.
     #[serde(skip)]
     Bounded,
     /// The read sees every write up to its bookmarks.
@@ -219,7 +219,7 @@ pub struct Reads {
 pub struct LimitsSection {
     pub connections_max: usize,
     pub message_bytes_max: usize,
-    /// 0 means a share of what the machine or container has.
+    /// 0 means a share of the machine's or container's total.
     pub memory_bytes_max: u64,
     pub query_memory_bytes_max: usize,
     /// 0 means that queries do not use the disk.

@@ -19,7 +19,7 @@ use crate::runtime::Runtime;
 pub struct Groups(Arc<Mutex<BTreeMap<GroupId, GroupHandler>>>);
 
 impl Groups {
-    /// Adds the group of a member. From now on the member gets the requests of its peers.
+    /// Registers a member, so that it receives its group's peer requests.
     pub fn add<T: Runtime>(&self, member: &Member<T>) {
         self.0.lock().insert(member.group(), member.peer_handler());
     }

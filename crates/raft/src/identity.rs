@@ -7,7 +7,7 @@
 //! separate number, which increases with each start.) A node that lost its disk returns with a different
 //! incarnation. Its peers have recorded the old one and reject the node, because it has lost its vote and
 //! could help to elect a leader that lacks committed entries. The file `PEERS` contains the incarnations of
-//! all known peers. The file `LOCK` prevents two processes from using one directory. The file `REJECTED_MARKER` marks
+//! all known peers. The file `LOCK` prevents two processes from using one directory. The file `REFUSED` marks
 //! a directory that has replaced a lost one.
 //!
 //! The version of `IDENTITY` applies to the whole directory. A program that changes the format of any file in

@@ -13,8 +13,8 @@
 //! cluster gets its first database only when all members have connected to each other.
 //!
 //! If the last committed membership does not contain a node, and the node's id is not higher than the highest
-//! id ever used, the node was removed permanently. It is notified when it connects. It can neither vote nor be
-//! elected, so it cannot disturb the cluster.
+//! id ever used, the node was removed permanently. It is notified when it connects. It can neither vote nor
+//! be elected, so it cannot disturb the cluster.
 //!
 //! Each group has a membership, because each has its own members. The connections to peers consult the
 //! membership of the system group, whose members are the members of the cluster. A member can leave another
@@ -224,7 +224,7 @@ impl ClusterMembership {
         self.state.lock().members.contains(&self.me.node)
     }
 
-    /// Returns what the log says about a node that sends a request.
+    /// Returns the sender's membership status according to the log.
     pub(crate) fn sender(&self, id: MemberId) -> SenderStatus {
         let state = self.state.lock();
         if state.is_member(id) {

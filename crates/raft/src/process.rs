@@ -128,8 +128,8 @@ impl GroupDisks for GroupDirectories {
 /// Opens the directories of the process and of the system group, and creates them if they do not exist.
 fn open_disks(directory: &Arc<Directory>, metrics: &DiskMetrics) -> io::Result<Disks> {
     let data = directory.path();
-    // Later changes of the permissions are the operator's choice. A volume may belong to another user, as with `fsGroup`
-    // in Kubernetes.
+    // Later changes of the permissions are the operator's choice. A volume may belong to another user, as
+    // with `fsGroup` in Kubernetes.
     if !data.join("IDENTITY").exists()
         && let Err(error) = make_private(data)
     {
@@ -330,8 +330,8 @@ impl ProcessState {
         join_all(others.iter().map(Replicas::shutdown)).await;
         let log = self.log.lock().clone();
         if let Some(log) = log {
-            // The writer may still have commit marks to write. If the directory were unlocked before, they could
-            // be written into the middle of what the next process writes.
+            // The writer may still flush commit marks. Unlocking earlier could corrupt the next process's
+            // log.
             if tokio::time::timeout(LOG_CLOSE_TIMEOUT, log.close()).await.is_err() {
                 return;
             }

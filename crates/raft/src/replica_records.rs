@@ -16,7 +16,7 @@ const NAME: &str = "REPLICAS";
 const MAGIC: &[u8; 8] = b"SAMYREPL";
 const VERSION: u16 = 2;
 
-/// Where a replica is in its life cycle.
+/// The lifecycle state of a replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(super) enum Phase {
     /// The node is an initial member of the group, and may write the first entry of its log. No replica

@@ -37,8 +37,8 @@ pub trait Runtime: Debug + Clone + Copy + Default + Eq + Ord + Send + Sync + 'st
     /// Runs work that must not delay consensus, but for which clients wait. It has the usual priority, and starts soon.
     fn run_on_pool(work: Box<dyn FnOnce() + Send>);
 
-    /// Runs the log's writer until the log is closed or dropped. `is_standalone` indicates whether the node knows
-    /// of no other member.
+    /// Runs the log's writer until the log is closed or dropped. `is_standalone` indicates whether the node
+    /// knows of no other member.
     fn run_writer(writer: WriterLoop, is_standalone: impl Fn() -> bool + Send + Sync + 'static);
 }
 

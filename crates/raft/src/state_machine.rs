@@ -92,8 +92,8 @@ pub trait StateMachine: Send + 'static {
     /// must not touch the current state.
     fn decode_snapshot(&self) -> Decode;
 
-    /// Returns the function that verifies the checksums of a snapshot from the leader. Its result is dropped, so it should
-    /// not build a large state.
+    /// Returns the function that verifies the checksums of a snapshot from the leader. Its result is dropped,
+    /// so it should not build a large state.
     fn check_snapshot(&self) -> Decode {
         self.decode_snapshot()
     }

@@ -66,7 +66,7 @@ pub enum MembershipState {
     Removed(String),
 }
 
-/// What this node knows about one member.
+/// A member's status, as seen by this node.
 #[derive(Clone, Debug)]
 pub struct MemberStatus {
     pub id: MemberId,

@@ -406,7 +406,7 @@ fn a_joining_node_is_passive_until_it_is_added() {
     let status = cluster.members[&2].node.status();
     assert_eq!((status.membership_state, status.role), (MembershipState::Waiting, Role::Learner));
     cluster.crash(2);
-    // The node starts again without `joins`. Its directory says that it waits to be added.
+    // The node starts again without `joins`. Its directory indicates that it waits to be added.
     cluster.configs.get_mut(&2).unwrap().joins = None;
     cluster.start(2);
     std::thread::sleep(Duration::from_millis(700));

@@ -257,8 +257,8 @@ pub struct BodyReader {
     open: Option<TransactionFrame>,
     /// Trailing bytes that do not yet form a complete effect or header.
     rest: Vec<u8>,
-    /// The length that `rest` must reach before an incomplete effect is decoded again. Trying after each part would take
-    /// quadratic time.
+    /// The length that `rest` must reach before an incomplete effect is decoded again. Trying after each part
+    /// would take quadratic time.
     retry_bytes: usize,
 }
 

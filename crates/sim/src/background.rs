@@ -96,7 +96,7 @@ pub async fn write_periodically(member: Member<Simulated>, process: Arc<SimProce
         if member.current_leader() == Some(process.node) {
             let payload =
                 Bytes::from(vec![member.group().0 as u8; process.world.random_range(1, 300) as usize]);
-            // It does not matter whether the write succeeds.
+            // The outcome is ignored.
             drop(SimRuntime::timeout(PROPOSAL_TIMEOUT, member.propose(payload)).await);
             process.world.count("writes to other groups");
         }

@@ -354,7 +354,7 @@ impl Workload {
 
     /// Consumes one large write from the budget. Returns false if none is left.
     fn reserve_large_write(&self) -> bool {
-        let take = |left: u64| left.checked_sub(1);
+        let take = |budget: u64| budget.checked_sub(1);
         self.large_writes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
     }
 
@@ -510,7 +510,6 @@ impl Workload {
     }
 }
 
-/// Returns the parameters of a write.
 fn write_parameters(serial: i64, client: i64) -> [(&'static str, Value); 2] {
     [("serial", Value::Integer(serial)), ("client", Value::Integer(client))]
 }

@@ -65,7 +65,6 @@ pub enum CrashKind {
 }
 
 struct SimNode {
-    /// The disk of the node.
     drive: Arc<Drive>,
     /// The number of starts so far.
     starts: u32,
@@ -324,7 +323,7 @@ impl Cluster {
             member: member.clone(),
             defect: self.setup.defect,
         });
-        let writer = WriterHandle::start(log, Arc::clone(&replica), self.setup.bounds);
+        let writer = WriterHandle::start(log, Arc::clone(&replica), self.setup.limits);
         let read_indexes = Arc::new(ReadIndexBatcher::start(host, self.read_index(&member, &replica)));
         let key_allocator = KeyAllocator::new(id, Arc::clone(&replica));
         let running = Running {
@@ -597,8 +596,8 @@ impl samyama_replica::writer::ProposalLog for SimLog {
     }
 
     fn may_lead(&self) -> bool {
-        let owner = self.member.status().id;
-        self.member.current_leader().is_none_or(|leader| leader == owner)
+        let id = self.member.status().id;
+        self.member.current_leader().is_none_or(|leader| leader == id)
     }
 
     fn disk_full_reason(&self) -> Option<Arc<str>> {

@@ -78,8 +78,8 @@ fn links_to_block(cluster: &Arc<Cluster>, fault: Fault, victim: MemberId) -> Vec
         // For `Bridge`, the victim is the node between the groups. For `Partition`, it belongs to one of them.
         _ => {
             let split = if fault == Fault::Bridge { others } else { ids };
-            let (left, other): (Vec<_>, Vec<_>) = split.into_iter().partition(|_| world.chance(0.5));
-            links_between(&left, &other)
+            let (left, right): (Vec<_>, Vec<_>) = split.into_iter().partition(|_| world.chance(0.5));
+            links_between(&left, &right)
         }
     }
 }
@@ -124,8 +124,8 @@ fn others(ids: &[MemberId], except: MemberId) -> Vec<MemberId> {
 }
 
 /// Returns both directions of every link between two groups.
-fn links_between(left: &[MemberId], other: &[MemberId]) -> Vec<(MemberId, MemberId)> {
-    left.iter().flat_map(|a| other.iter().flat_map(|b| [(*a, *b), (*b, *a)])).collect()
+fn links_between(left: &[MemberId], right: &[MemberId]) -> Vec<(MemberId, MemberId)> {
+    left.iter().flat_map(|a| right.iter().flat_map(|b| [(*a, *b), (*b, *a)])).collect()
 }
 
 /// Heals a fault after a random delay with this mean.

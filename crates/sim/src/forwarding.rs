@@ -1,7 +1,6 @@
 //! Simulates a member that takes a write from a client and forwards it to the leader.
 //!
-//! The policy of the server, `samyama_replica::submit`, decides what happens when a leader is lost.
-//! This file only connects it with the simulated network.
+//! Connects the server's retry policy, `samyama_replica::submit`, to the simulated network.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,8 +3,8 @@
 //!
 //! The seed determines everything: the size of the cluster, the faults and their timing, and how long each
 //! message and each flush takes. The same seed gives the same run, byte for byte, so every failure can be
-//! replayed. `docs/architecture/simulation.md` says what is real and what is simulated, and how to replay a
-//! seed.
+//! replayed. `docs/architecture/simulation.md` describes what is real and what is simulated, and how to
+//! replay a seed.
 //!
 //! # A run
 //!

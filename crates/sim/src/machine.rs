@@ -39,7 +39,6 @@ impl ObservedMachine {
         ObservedMachine { inner, replica, process, oracle, loss_one_in, is_recovering: false }
     }
 
-    /// Reports the current state.
     fn report_state(&self, is_installed: bool) {
         if self.is_recovering {
             return;

@@ -100,15 +100,16 @@ fn print_violations(report: &Report) {
 
 /// Returns where two traces begin to differ, with the last line that they share. Returns None if they are
 /// equal.
-fn first_difference(left: &[u8], other: &[u8]) -> Option<String> {
-    if left == other {
+fn first_difference(left: &[u8], right: &[u8]) -> Option<String> {
+    if left == right {
         return None;
     }
-    let (mut ours, mut theirs) = (left.split(|byte| *byte == b'\n'), other.split(|byte| *byte == b'\n'));
+    let (mut left_lines, mut right_lines) =
+        (left.split(|byte| *byte == b'\n'), right.split(|byte| *byte == b'\n'));
     let (mut number, mut before) = (0_u64, String::new());
     loop {
         number += 1;
-        let (a, b) = (ours.next(), theirs.next());
+        let (a, b) = (left_lines.next(), right_lines.next());
         let text = |line: Option<&[u8]>| {
             line.map_or("(end)".into(), |line| String::from_utf8_lossy(line).into_owned())
         };

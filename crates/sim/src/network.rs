@@ -221,7 +221,6 @@ impl Network {
         }));
     }
 
-    /// Delivers a request to the node.
     fn deliver(self: &Arc<Self>, to: MemberId, channel: Channel, sent: SentRequest) {
         if self.is_blocked(sent.from, to) {
             self.world.count("messages blocked by a partition");
@@ -249,7 +248,6 @@ impl Network {
         }));
     }
 
-    /// Handles a request on a node.
     async fn serve(
         self: &Arc<Self>,
         process: &Arc<SimProcess>,
@@ -300,7 +298,6 @@ impl Network {
         requests
     }
 
-    /// Sends a response.
     fn respond(self: &Arc<Self>, from: &Arc<SimProcess>, to: MemberId, response: Bytes, reply: CallReply) {
         if from.is_terminating() {
             return;

@@ -22,8 +22,7 @@ pub enum Defect {
     LostEntry(u64),
     /// Writes are acknowledged before they are synced.
     NoSync,
-    /// Linearizable reads do not ask the leader for a read index. They use the view that is published on
-    /// their node.
+    /// Linearizable reads skip ReadIndex and use the local view.
     LocalReads,
     /// A proposal that has no outcome after this time counts as rejected, so its statements run again.
     TimeoutAsRejection(Duration),
@@ -31,7 +30,7 @@ pub enum Defect {
     NewKeyOnRetry,
     /// A member that loses the leader assumes that the write failed, and may report that to its client.
     UnknownAsFailure,
-    /// A member that cannot ask the leader about a key assumes that nothing with the key takes effect.
+    /// A member that cannot reach the leader assumes that a forwarded write did not commit.
     ResolvedTooEarly,
     /// Voters promise ten times as long as they actually wait.
     OverstatedLeases,
@@ -41,7 +40,7 @@ pub enum Defect {
 #[derive(Clone, Debug)]
 pub struct Setup {
     pub nodes: u64,
-    /// How many of these nodes, the last ones, are not initial members and wait to be added.
+    /// The number of nodes that start outside the cluster. They have the highest ids.
     pub spares: u64,
     /// Whether the nodes host replicas of databases that move ([`crate::run::moves`]).
     pub has_moves: bool,
@@ -53,10 +52,9 @@ pub struct Setup {
     pub has_pauses: bool,
     pub election_timeout_ms: (u64, u64),
     pub heartbeat_interval_ms: u64,
-    /// How fast the clocks of the nodes run, in the order of their ids. Missing ones run at the rate of 1.
-    /// Leases tolerate 10% drift.
+    /// Clock rates, ordered by node id. The default is 1. Leases tolerate 10% drift.
     pub clock_rates: Vec<f64>,
-    /// The probability that a read relies on a lease of the leader, if there is one.
+    /// The probability that a read uses the leader lease, if there is one.
     pub lease_probability: f64,
     pub segment_bytes: u64,
     /// The size of the in-memory log tail.
@@ -76,9 +74,9 @@ pub struct Setup {
     /// Whether the leader also applies its own entries, and compares the result with the view that the writer
     /// has built.
     pub verify: bool,
-    pub bounds: WriterLimits,
+    pub limits: WriterLimits,
     pub clients: u64,
-    /// The mean pause of a client between two operations.
+    /// The mean delay between a client's operations.
     pub think_time: Duration,
     /// The time for which a client waits for a response.
     pub timeout: Duration,
@@ -138,7 +136,7 @@ impl Setup {
             yield_probability: [0.0, 0.0, 0.05, 0.3][world.random_range(0, 3) as usize],
             overrun_probability: [0.0, 0.02, 0.2][world.random_range(0, 2) as usize],
             verify: world.chance(0.5),
-            bounds: WriterLimits {
+            limits: WriterLimits {
                 uncommitted_bytes_max: [4 << 10, 1 << 26][usize::from(world.chance(0.8))],
                 entity_id_min: (1 << 32) - 20,
                 retained_bytes_max: 64 << 20,
@@ -196,7 +194,7 @@ impl Setup {
             yield_probability: 0.0,
             overrun_probability: 0.0,
             verify: true,
-            bounds: WriterLimits {
+            limits: WriterLimits {
                 uncommitted_bytes_max: 1 << 26,
                 entity_id_min: 0,
                 retained_bytes_max: 64 << 20,
@@ -230,7 +228,7 @@ impl Setup {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The process of a node is killed, as with `kill -9`.
+    /// A node is killed, as with `kill -9`.
     Kill,
     /// One machine loses power.
     PowerLoss,

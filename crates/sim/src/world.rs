@@ -103,12 +103,12 @@ impl World {
         self.trace.as_ref().map(|trace| std::mem::take(&mut *trace.lock())).unwrap_or_default()
     }
 
-    pub fn count(&self, what: &'static str) {
-        self.count_many(what, 1);
+    pub fn count(&self, counter: &'static str) {
+        self.count_many(counter, 1);
     }
 
-    pub fn count_many(&self, what: &'static str, times: u64) {
-        *self.counts.lock().entry(what).or_default() += times;
+    pub fn count_many(&self, counter: &'static str, times: u64) {
+        *self.counts.lock().entry(counter).or_default() += times;
     }
 
     pub fn counts(&self) -> BTreeMap<&'static str, u64> {
@@ -116,10 +116,10 @@ impl World {
     }
 
     /// Reports a violation, which ends the run.
-    pub fn report_violation(&self, what: impl Into<String>) {
-        let what = format!("{Timestamp} {}", what.into());
-        self.trace(|| format!("VIOLATION {what}"));
-        self.violations.lock().push(what);
+    pub fn report_violation(&self, message: impl Into<String>) {
+        let message = format!("{Timestamp} {}", message.into());
+        self.trace(|| format!("VIOLATION {message}"));
+        self.violations.lock().push(message);
     }
 
     pub fn has_violations(&self) -> bool {

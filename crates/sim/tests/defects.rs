@@ -24,9 +24,9 @@ const NOT_EXACTLY_ONCE: [&str; 9] = [
     "balances",
 ];
 
-/// Runs seeds until one has a violation that contains one of the `expected` strings. Other violations do not end
-/// the search: a defect has many symptoms, and any change to the timing of the cluster changes which one a
-/// seed shows first.
+/// Runs seeds until one has a violation that contains one of the `expected` strings. Other violations do not
+/// end the search: a defect has many symptoms, and any change to the timing of the cluster changes which one
+/// a seed shows first.
 fn assert_detected(defect: Defect, expected: &[&str]) {
     assert_detected_from(1, defect, expected);
 }

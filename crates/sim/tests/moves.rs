@@ -1,4 +1,4 @@
-//! Scripted scenarios for the replica life cycle. Every third seed of `make long NAME=simulation` runs a
+//! Scripted scenarios for the replica lifecycle. Every third seed of `make long NAME=simulation` runs a
 //! random one.
 
 use std::sync::Arc;

@@ -29,7 +29,7 @@ fn busy(nodes: u64) -> Setup {
 #[test]
 fn a_full_writer_waits_for_in_flight_entries() {
     let setup = Setup {
-        bounds: WriterLimits {
+        limits: WriterLimits {
             uncommitted_bytes_max: 1,
             entity_id_min: 0,
             retained_bytes_max: 64 << 20,

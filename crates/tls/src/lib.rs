@@ -3,7 +3,7 @@
 //! - [`Certificates`] loads a node's certificate and private key for its listeners. It reloads them when
 //!   the files change, so that a node gets a new certificate without a restart.
 //! - [`NodeConfigurations`] are for TLS between nodes, in which both sides present a certificate.
-//! - [`client_configuration`] is for clients of nodes: it says which servers they trust.
+//! - [`client_configuration`] is for clients of nodes: it indicates which servers they trust.
 //! - [`make_ca`] and [`make_certificate`] issue the certificates of a new cluster.
 //!
 //! This crate opens no connections and starts no tasks. The caller decides when to check the files for

@@ -16,12 +16,12 @@ const OPTIONS: LogOptions = LogOptions { segment_bytes: 2_048, sync: true, memor
 static SAMPLE: LazyLock<Vec<(String, Vec<u8>)>> = LazyLock::new(|| {
     let disk = Arc::new(MemoryDisk::default());
     let (log, mut writer, _) = Log::open(disk.clone(), OWNER, OPTIONS).expect("an empty log opens");
-    let (leader, quiet) = (Leadership { term: 1, node: 2 }, || FlushCallback::new(|_| {}));
-    log.save_vote(Vote { leader, committed: true }, quiet()).expect("the log is open");
+    let (leader, no_callback) = (Leadership { term: 1, node: 2 }, || FlushCallback::new(|_| {}));
+    log.save_vote(Vote { leader, committed: true }, no_callback()).expect("the log is open");
     for number in 0..12 {
         let id = LogId { leader, index: log.bounds().1.map_or(0, |last| last.index + 1) };
         let entry = LogEntry { id, kind: EntryKind::Normal, payload: Bytes::from(vec![number; 90]) };
-        log.append(vec![entry], quiet()).expect("the log is open");
+        log.append(vec![entry], no_callback()).expect("the log is open");
         match number {
             4 => log.truncate_after(log.id_at(2)).expect("the log is open"),
             7 => log.purge(LogId { leader, index: 1 }).expect("the log is open"),

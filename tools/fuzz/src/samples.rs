@@ -76,7 +76,7 @@ pub fn peer() -> Vec<Vec<u8>> {
     let data = Bytes::from_static(&[1; 24]);
     let entries = vec![LogEntry { id, kind: EntryKind::Membership, payload: data.clone() }];
     let requests = [
-        Request::Append { vote, previous: Some(id), committed: None, entries, wants_promise: true },
+        Request::Append { vote, previous: Some(id), committed: None, entries, requests_promise: true },
         Request::Vote { vote, last: Some(id), transfer: false },
         Request::SnapshotChunk(SnapshotChunk { vote, name: "name".into(), offset: 0, total: 24, data }),
     ];
@@ -138,13 +138,13 @@ pub fn entry() -> Vec<Vec<u8>> {
 
 pub fn snapshot() -> Vec<Vec<u8>> {
     vec![
-        samyama_replica::fuzz::sample_snapshot(graph()).expect("a vector takes it"),
+        samyama_replica::fuzz::sample_snapshot(graph()).expect("writing to memory"),
         samyama_raft::fuzz::sample_snapshot_header(),
     ]
 }
 
 pub fn seed() -> Vec<Vec<u8>> {
     let mut bytes = Vec::new();
-    samyama_graph::write_snapshot(&graph(), &mut bytes).expect("a vector takes it");
+    samyama_graph::write_snapshot(&graph(), &mut bytes).expect("writing to memory");
     vec![bytes]
 }

@@ -376,8 +376,8 @@ impl<T: Runtime> SnapshotBuilder<T> {
             });
             let built = match built {
                 Ok(built) => built,
-                // A panic or an encoding error affects only this group, which keeps serving: the state was only
-                // read, and the log still has all entries.
+                // A panic or an encoding error affects only this group, which keeps serving: the state was
+                // only read, and the log still has all entries.
                 Err(error) => {
                     tracing::error!(
                         "could not build a snapshot; the log will grow until a retry succeeds: {error}"

@@ -28,7 +28,6 @@ use crate::{Decode, FreesSpace};
 /// request, because a large snapshot takes minutes to install.
 const INSTALLATION_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// An incoming snapshot.
 #[derive(Default)]
 enum Incoming {
     #[default]
@@ -50,7 +49,7 @@ pub(crate) struct Server<T: Runtime> {
     /// Verifies a snapshot that was received.
     check: Decode,
     pub(crate) frees_space: FreesSpace,
-    /// The snapshot that arrives from the leader. There is at most one at a time.
+    /// The incoming snapshot. There is at most one at a time.
     incoming: Mutex<Incoming>,
     runtime: PhantomData<T>,
 }

@@ -12,7 +12,7 @@ const MAGIC: &[u8; 8] = b"SAMYSNAP";
 const VERSION: u8 = 2;
 const HEADER_BYTES_MAX: usize = 1 << 20;
 
-/// The content of the header: what the snapshot covers.
+/// The snapshot metadata.
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) struct SnapshotHeader {
     /// The last log id that the snapshot covers.

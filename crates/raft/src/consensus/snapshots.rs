@@ -47,7 +47,7 @@ pub(crate) struct SnapshotStore {
     cluster: [u8; 16],
     /// The size of the newest finished snapshot, or 0 if there is none.
     newest_bytes: Arc<AtomicU64>,
-    /// Whether the store is closed. This is also the lock on the names in the directory. It is not held during a sync.
+    /// Whether the store is closed. Also guards the directory entries. Not held during a sync.
     is_closed: Arc<Mutex<bool>>,
 }
 
@@ -94,7 +94,6 @@ impl SnapshotStore {
         self.newest_bytes.load(Ordering::Relaxed)
     }
 
-    /// Returns the file name for a snapshot with this header.
     fn name(header: &SnapshotHeader) -> String {
         let (index, term) = header.last.map_or((0, 0), |id| (id.index, id.leader.term));
         format!("snap-{index:016x}-{term:016x}")

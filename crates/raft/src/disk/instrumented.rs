@@ -10,7 +10,7 @@ use samyama_base::histogram::{Histogram, RecentHistogram};
 use super::{Disk, DiskFile};
 use crate::startup::StartupProgress;
 
-/// The metrics that a [`InstrumentedDisk`] updates.
+/// The metrics that an [`InstrumentedDisk`] updates.
 #[derive(Clone, Default)]
 pub(crate) struct DiskMetrics {
     /// The duration of each successful sync of a file.

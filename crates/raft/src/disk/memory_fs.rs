@@ -60,7 +60,6 @@ pub(crate) enum Call {
     },
 }
 
-/// An injected fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// The nth write from now fails after half of its bytes were written.
@@ -545,9 +544,9 @@ impl CrashModel {
     }
 }
 
-/// Calls `visit` with every state that a crash may leave during or after the calls, when the disk was `before`
-/// at the start. The first argument is the number of calls made. For one number of calls, no state is passed
-/// twice.
+/// Calls `visit` with every state that a crash may leave during or after the calls, when the disk was
+/// `before` at the start. The first argument is the number of calls made. For one number of calls, no state
+/// is passed twice.
 pub(crate) fn crash_states(before: &Image, calls: &[Call], mut visit: impl FnMut(usize, Image)) {
     let mut model =
         CrashModel { durable: before.clone(), blocks: Vec::new(), live: before.clone(), names: Vec::new() };

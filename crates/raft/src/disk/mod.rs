@@ -51,8 +51,8 @@ pub trait DiskFile: Send + Sync + 'static {
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
     }
-    /// Fails if the file was deleted. Writes to such a file succeed, and are lost when it is closed. No other program
-    /// can delete the files of a simulated disk.
+    /// Fails if the file was deleted. Writes to such a file succeed, and are lost when it is closed. No other
+    /// program can delete the files of a simulated disk.
     fn check_not_deleted(&self) -> io::Result<()> {
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! Decides whether a member has waited long enough to start an election.
 //!
-//! openraft's own timer counts the time in which the node did not run, and the time in which the group was idle. So its
-//! requests for pre-votes are sent only if this timer has expired too. If elections follow each other closely, each waits twice
-//! as long as the one before (`docs/architecture/replication.md`).
+//! openraft's own timer counts the time in which the node did not run, and the time in which the group was
+//! idle. So its requests for pre-votes are sent only if this timer has expired too. If elections follow each
+//! other closely, each waits twice as long as the one before (`docs/architecture/replication.md`).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

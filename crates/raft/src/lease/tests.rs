@@ -19,7 +19,6 @@ fn clock() -> Duration {
     Duration::from_millis(NOW_MS.get())
 }
 
-/// Advances the clock.
 fn advance_clock(ms: u64) {
     NOW_MS.set(NOW_MS.get() + ms);
 }
@@ -127,7 +126,7 @@ fn promises_are_requested_only_on_demand() {
 
 const DURATION: Duration = Duration::from_millis(100);
 
-/// Waits until promises of this length can be given.
+/// Waits until promises of this duration can be granted.
 async fn wait_until_persisted(record: &Arc<PromiseRecord>) {
     while !PromiseRecord::covers::<Tokio>(record, DURATION) {
         tokio::time::sleep(Duration::from_millis(1)).await;

@@ -3,8 +3,8 @@
 //! One thread calls [`RaftLogBackend::write`] with all records that have queued since its last call, from all
 //! groups. So one flush serves them all. Entries that are no longer in memory are read back with an
 //! [`EntryReader`], on other threads. Each backend has its own constructor, and passes the recovered state to
-//! [`NodeLog::with_backend`](super::NodeLog::with_backend). The default backend is the segment files of [`super::segments`].
-//! With the feature `rocksdb` there is a second one, in `super::rocks`.
+//! [`NodeLog::with_backend`](super::NodeLog::with_backend). The default backend is the segment files of
+//! [`super::segments`]. With the feature `rocksdb` there is a second one, in `super::rocks`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;

@@ -1,4 +1,4 @@
-//! Tests every kind of corruption of a on-disk log. The log must open with its old content, or be rejected
+//! Tests every kind of corruption of an on-disk log. The log must open with its old content, or be rejected
 //! with file and offset. A torn tail must be truncated and reported. The log must never open with other
 //! content, lose entries silently, or panic.
 #![allow(clippy::unwrap_used)]
@@ -14,7 +14,6 @@ use crate::disk::memory_fs::{Image, MemoryFs};
 const OWNER: [u8; 24] = [7; 24];
 const BLOCK: usize = 512;
 
-/// The content of a log.
 #[derive(Debug, PartialEq)]
 struct Content {
     entries: Vec<LogEntry>,

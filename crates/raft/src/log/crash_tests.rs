@@ -1,6 +1,6 @@
 //! Tests recovery from every state that a crash may leave. The calls of a scripted run are recorded. For
-//! every point of the run the states that the model of [`crate::disk::memory_fs`] allows are built, and the log
-//! is opened on each.
+//! every point of the run the states that the model of [`crate::disk::memory_fs`] allows are built, and the
+//! log is opened on each.
 //!
 //! The log is one stream. So the recovered log must be exactly the state after some number of records: at
 //! least as many as were acknowledged, and at most as many as were requested. What recovery reported, and

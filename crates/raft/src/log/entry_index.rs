@@ -15,7 +15,7 @@ const ENTRY_BYTES: usize = 32;
 pub struct EntryIndex {
     /// A snapshot covers all entries up to and including this one.
     purged: Option<LogId>,
-    /// The index of the first entry. It has no meaning if there is no entry.
+    /// The index of the first entry. Undefined if empty.
     first: LogIndex,
     /// The size of each entry's payload.
     sizes: VecDeque<u32>,

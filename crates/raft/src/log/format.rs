@@ -142,7 +142,6 @@ impl LogRecord {
     }
 }
 
-/// The position of a record in the log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RecordPosition {
     /// The [`seed`] of the segment.
@@ -226,7 +225,7 @@ pub(super) fn checksum(seed: u32, bytes: &[u8]) -> u32 {
     crc32c::crc32c_append(seed, bytes)
 }
 
-/// The header of a record. Its checksum was correct.
+/// A record header with a verified checksum.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RecordHeader {
     pub(super) body_crc: u32,

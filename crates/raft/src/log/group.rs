@@ -188,8 +188,8 @@ impl Log {
         };
         let shared = Arc::clone(&self.shared);
         async move {
-            // If the writer has failed, the state has entries that the disk lacks. A member that was opened on it would
-            // acknowledge them, so the group stays closed until the node starts again.
+            // If the writer has failed, the state has entries that the disk lacks. A member that was opened
+            // on it would acknowledge them, so the group stays closed until the node starts again.
             if done.await && is_first {
                 let state = GroupState { is_closed: false, ..shared.state.lock().clone() };
                 shared.node.store_closed(shared.group, state);
@@ -357,8 +357,8 @@ impl Log {
         (state.entry_index.purged(), state.entry_index.last())
     }
 
-    /// Begins to read the entries of the range that the log holds. The read stops after about `bytes_max` bytes
-    /// of payload, but finds at least one entry if there is one.
+    /// Begins to read the entries of the range that the log holds. The read stops after about `bytes_max`
+    /// bytes of payload, but finds at least one entry if there is one.
     pub fn begin_read(&self, range: Range<LogIndex>, bytes_max: usize) -> EntryRead {
         EntryRead { log: self.clone(), range, bytes_left: bytes_max, entries: Vec::new(), failures: 0 }
     }
@@ -426,8 +426,8 @@ impl Log {
     }
 }
 
-/// A read that may need several parts, because old entries are on disk and new ones in memory. The caller chooses
-/// the thread that reads from disk.
+/// A read that may need several parts, because old entries are on disk and new ones in memory. The caller
+/// chooses the thread that reads from disk.
 pub struct EntryRead {
     log: Log,
     /// The remaining range.

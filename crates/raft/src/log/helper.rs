@@ -21,7 +21,6 @@ const ZEROS_CHUNK_BYTES: u64 = 256 << 10;
 /// The spare file, or the reason why there is none.
 pub(super) type SpareResult = Result<Arc<dyn DiskFile>, WriteError>;
 
-/// Work for the helper.
 pub(super) enum HelperJob {
     /// Fill a part of a segment, after the write position, with zeros.
     ZeroFill { file: Arc<dyn DiskFile>, from: u64, until: u64, frontier: Arc<Frontier> },

@@ -44,7 +44,7 @@ pub(super) struct LocationTable {
 
 #[derive(Default)]
 struct GroupLocations {
-    /// The index of the first entry. It has no meaning if there is no entry.
+    /// The index of the first entry. Undefined if empty.
     first: LogIndex,
     entries: VecDeque<Location>,
     /// The size of all these entries.
@@ -78,7 +78,6 @@ struct OpenSegment {
 }
 
 impl Locations {
-    /// Locks the locations for an update.
     pub(super) fn lock(&self) -> MutexGuard<'_, LocationTable> {
         self.0.lock()
     }

@@ -1,6 +1,6 @@
 //! The write-ahead log of a node. All groups of the node share it, and so share its flushes. Entries, votes,
-//! truncations, purges and commit marks are records of one stream, so their order on disk is the order in which
-//! they happened.
+//! truncations, purges and commit marks are records of one stream, so their order on disk is the order in
+//! which they happened.
 //!
 //! [`NodeLog`] is the log of the node, and [`Log`] the part of one group. A `Log` keeps the newest entries in
 //! memory, and reads older ones from disk. Writes go through a [`WriterLoop`] to a [`RaftLogBackend`], as a

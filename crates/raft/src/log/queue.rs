@@ -48,7 +48,6 @@ impl FlushCallback {
         FlushCallback(Some(Box::new(notify)))
     }
 
-    /// Calls the callback with the outcome.
     pub(super) fn notify(mut self, outcome: Result<(), LogError>) {
         if let Some(notify) = self.0.take() {
             notify(outcome);
@@ -108,7 +107,7 @@ struct QueuedBatch {
     callbacks: Vec<FlushCallback>,
 }
 
-/// What [`WriterLoop::step`] did.
+/// The result of [`WriterLoop::step`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteProgress {
     /// A batch was written.
@@ -210,8 +209,8 @@ impl WriterLoop {
     }
 
     /// Runs as a task, whose thread is blocked during each flush. Awaits `should_continue` before each batch;
-    /// messages queued meanwhile join the batch. Returns the writer if `should_continue` returns false, and None when
-    /// the log is closed or dropped.
+    /// messages queued meanwhile join the batch. Returns the writer if `should_continue` returns false, and
+    /// None when the log is closed or dropped.
     pub async fn run_as_task<Rt: AsyncRuntime, F: Future<Output = bool>>(
         mut self,
         should_continue: impl Fn() -> F,

@@ -10,8 +10,8 @@
 //!   block or its end, it is torn, and the log is truncated there.
 //! - If a record is complete and does not match its checksum, it is corrupt, and the node does not start.
 //!
-//! The part that is kept must contain every entry that a commit mark names. This is checked for each group, in
-//! `replay`.
+//! The part that is kept must contain every entry that a commit mark names. This is checked for each group,
+//! in `replay`.
 //!
 //! A segment may be absent anywhere but at the end, because segments are removed when no group needs their
 //! entries. The next one begins with the state of every group. The log is corrupt if a group needs an entry
@@ -173,7 +173,7 @@ fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option
 }
 
 impl LogScan {
-    /// Returns an error about the end of what was read.
+    /// Returns an error at the current read position.
     fn corrupt_at_end(&self, disk: &dyn Disk, message: String) -> CorruptionError {
         let last = self.contents.segments.last().map_or(0, |segment| segment.first_sequence);
         CorruptionError::Corrupt {

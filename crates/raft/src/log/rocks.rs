@@ -104,8 +104,8 @@ fn is_missing_group(db: &Db) -> io::Result<bool> {
 }
 
 impl RocksLog {
-    /// Opens the log in a directory, or creates it. Recovers what it contains. `memory_bytes_max` is the size of the
-    /// newest entries of each group that are returned.
+    /// Opens the log in a directory, or creates it. Recovers what it contains. `memory_bytes_max` is the size
+    /// of the newest entries of each group that are returned.
     ///
     /// # Errors
     /// When the directory belongs to another node, the disk is full, or RocksDB cannot open it.

@@ -171,7 +171,7 @@ impl Segments {
 
     /// Seals and syncs the current segment, then starts the next one.
     fn rotate(&mut self) -> Result<(), WriteError> {
-        // The helper writes no more zeros into this segment, and so gets to the spare file sooner.
+        // Stop zero-filling this segment, so that the helper prepares the spare file sooner.
         self.frontier.advance(u64::MAX);
         let spare = self.take_spare()?;
         let name = self.name();
@@ -228,8 +228,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Checks that the batch has not gone to a deleted file. Each batch also checks one of the older segments, so the number of
-    /// system calls does not grow with the log.
+    /// Checks that the batch has not gone to a deleted file. Each batch also checks one of the older
+    /// segments, so the number of system calls does not grow with the log.
     fn check_not_deleted(&mut self) -> Result<(), WriteError> {
         self.batches += 1;
         let sample = self.position.contents.locations.lock().sample(self.batches);
@@ -279,7 +279,7 @@ impl Segments {
             .unwrap_or_else(|_| Err(WriteError::Failed("the log helper thread has stopped".into())))
     }
 
-    /// Prepares what the writer will need soon: the next spare file, and zeros after the write position.
+    /// Preallocates the next spare file and zero-fills ahead of the write position.
     fn preallocate(&mut self) -> Result<(), WriteError> {
         if let Spare::Requested(responses) = &self.spare {
             match responses.try_recv() {

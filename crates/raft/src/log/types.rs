@@ -23,7 +23,6 @@ fn read_index(input: &mut impl Read) -> io::Result<LogIndex> {
         .map_err(|_| FormatError("a log index of 2^63 or more".into()).into())
 }
 
-/// What an entry contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub enum EntryKind {
     /// The first entry of a new leader. It has no payload.

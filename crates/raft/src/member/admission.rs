@@ -60,7 +60,7 @@ fn check_sender(
     let is_allowed = match (sender, request) {
         // A leader sends this before it adds a node.
         (_, Request::DiskSpace) | (SenderStatus::Member, _) => true,
-        // A node that was removed asks this before it deletes its replica.
+        // A removed node checks this before it deletes its replica.
         (_, Request::Members { .. }) => true,
         (
             SenderStatus::Unknown | SenderStatus::MaybeMember,

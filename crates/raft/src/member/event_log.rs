@@ -12,7 +12,7 @@ use crate::{MemberId, MembershipState, NodeAddress};
 /// longer time means that no majority is reachable.
 const LEADERLESS_WARNING_DELAY: Duration = Duration::from_secs(2);
 
-/// What was last reported.
+/// The last reported state.
 #[derive(Default)]
 pub(crate) struct EventLog {
     members: String,

@@ -92,8 +92,8 @@ impl<T: Runtime> MemberState<T> {
     }
 }
 
-/// Checks several times, for up to 40 milliseconds, whether the process of a peer has ended. `is_connection_refused`
-/// indicates whether the peer's address refuses connections.
+/// Checks several times, for up to 40 milliseconds, whether the process of a peer has ended.
+/// `is_connection_refused` indicates whether the peer's address refuses connections.
 pub(crate) async fn has_exited<T: Runtime, F: Future<Output = bool>>(
     is_connection_refused: impl Fn() -> F,
 ) -> bool {

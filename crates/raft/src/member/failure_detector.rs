@@ -7,8 +7,8 @@
 //! leads. If a majority has heard nothing for the minimum timeout either, and their logs are not ahead of its
 //! own, it campaigns as after a process exit ([`crate::member::failover`]).
 //!
-//! Time in which this node did not run does not count ([`crate::election::stalls`]), and repeated elections wait longer
-//! ([`crate::election::timer`]).
+//! Time in which this node did not run does not count ([`crate::election::stalls`]), and repeated elections
+//! wait longer ([`crate::election::timer`]).
 //!
 //! The query has no side effects, so an isolated node cannot depose the leader. openraft's own timer keeps
 //! running, and covers all other cases: for example a node that is alive, but no longer leads one of its
@@ -97,7 +97,6 @@ pub(crate) async fn watch_leaders<T: Runtime>(inner: Arc<MemberState<T>>) {
 }
 
 impl<T: Runtime> MemberState<T> {
-    /// Handles [`Request::LeaderTimeout`].
     pub(crate) fn handle_leader_timeout(&self, leader: MemberId) -> Response {
         Response::LeaderTimeout { is_silent: self.is_silent(leader), last: self.log.bounds().1 }
     }

@@ -1,5 +1,4 @@
-//! One member of a Raft group, independent of what it runs on: consensus over a log, a state machine and a
-//! transport.
+//! One member of a Raft group, generic over its log, state machine and transport.
 //!
 //! [`Member::open`] recovers the log, loads the newest snapshot and starts openraft on both.
 //! [`Member::form_cluster`] then starts a new cluster or resumes the existing one. One task passes proposals
@@ -86,8 +85,8 @@ impl<T: Runtime> Clone for Member<T> {
 }
 
 impl<T: Runtime> Member<T> {
-    /// Opens the group's part of the log, loads its newest snapshot, and starts openraft on both. Spawns its tasks
-    /// onto the current runtime.
+    /// Opens the group's part of the log, loads its newest snapshot, and starts openraft on both. Spawns its
+    /// tasks onto the current runtime.
     ///
     /// # Errors
     /// When the newest snapshot is corrupt, or the group is already open.
@@ -430,7 +429,7 @@ impl<T: Runtime> Member<T> {
         self.inner.watched.applied.subscribe()
     }
 
-    /// Returns the log. It is for reading only.
+    /// Returns the log, for read-only use.
     pub fn log(&self) -> &Log {
         &self.inner.log
     }

@@ -454,7 +454,7 @@ fn check_caught_up<T: Runtime>(view: &MembershipView<T>, id: MemberId) -> Change
     }
 }
 
-/// What happens to a member that loses its vote.
+/// Whether a former voter is demoted or removed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Retain {
     AsLearner,

@@ -24,8 +24,8 @@ use crate::{Leadership, LogIndex, MemberId, MembershipState, Term};
 
 /// The polling interval for conditions that have no wakeup event.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The pause after each round while the group has a working leader. openraft's metrics change several times for each entry. A
-/// change of the vote, the role or the members ends the pause.
+/// The pause after each round while the group has a working leader. openraft's metrics change several times
+/// for each entry. A change of the vote, the role or the members ends the pause.
 const STEADY_DELAY: Duration = Duration::from_millis(20);
 /// How often a leader whose disk is full looks for a voter whose disk has space.
 const SPACE_PROBE_INTERVAL: Duration = Duration::from_secs(2);
@@ -103,8 +103,8 @@ fn publish<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<M
         inner.watched.can_read_locally.store(false, Ordering::Release);
     }
     inner.watched.writer_ready.send_if_modified(|before| match (*before, ready) {
-        // The value stays the same while the leadership lasts. Its index is the one at which the writer became
-        // ready.
+        // The value stays the same while the leadership lasts. Its index is the one at which the writer
+        // became ready.
         (Some((leadership, _)), Some(((now, _), _))) if leadership == now => false,
         (None, Some((_, false))) => false,
         (_, now) => {
@@ -190,8 +190,8 @@ struct Watcher {
     snapshot_requested_at: LogIndex,
     /// The index of the newest snapshot in the last round.
     snapshot_seen: LogIndex,
-    /// The size of the log when a snapshot was last triggered, or its size after a later purge. None in the first
-    /// round.
+    /// The size of the log when a snapshot was last triggered, or its size after a later purge. None in the
+    /// first round.
     bytes_at_snapshot: Option<u64>,
     /// The index of the snapshot for which the log was last purged.
     purged_for: LogIndex,
@@ -348,7 +348,7 @@ impl Watcher {
         let since = newest.max(self.snapshot_requested_at);
         let bytes = inner.log.status().bytes;
         let is_long = applied.saturating_sub(since) >= inner.config.snapshot_log_entries;
-        // A purge makes the log shorter. What counts is what was added since the last snapshot.
+        // Only growth since the last snapshot counts, because a purge shrinks the log.
         let before = self.bytes_at_snapshot.unwrap_or_else(|| inner.log.bytes_up_to(since)).min(bytes);
         self.bytes_at_snapshot = Some(before);
         let new_bytes = bytes - before;

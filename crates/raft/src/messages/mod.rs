@@ -78,8 +78,8 @@ pub enum Request {
     UpdateAddress {
         address: NodeAddress,
     } = 8,
-    /// A heartbeat for all idle groups that the sender leads. They are listed if the receiver does not know this
-    /// version of the list.
+    /// A heartbeat for all idle groups that the sender leads. They are listed if the receiver does not know
+    /// this version of the list.
     Heartbeat {
         version: u64,
         led: Option<Vec<LedGroup>>,
@@ -112,7 +112,7 @@ pub enum Request {
 #[borsh(use_discriminant = true)]
 #[repr(u8)]
 pub enum Response {
-    /// The request was rejected. The message says why, for example: not the leader, no quorum, corrupt
+    /// The request was rejected. The message explains why, for example: not the leader, no quorum, corrupt
     /// snapshot.
     Rejected(String) = 0,
     /// The entries are stored. The voter promises not to vote for this many milliseconds, which may be 0.
@@ -151,7 +151,8 @@ pub enum Response {
         has_space: bool,
     } = 12,
     AddressRecorded = 13,
-    /// The version of the list that is known now, or 0. The member of a group that is `busy` cannot be idle yet.
+    /// The receiver's version of the idle group list, or 0. The member of a group that is `busy` cannot be
+    /// idle yet.
     Heartbeat {
         version: u64,
         busy: Vec<GroupId>,

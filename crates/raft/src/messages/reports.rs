@@ -1,5 +1,3 @@
-//! What a node reports about its replicas.
-
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
@@ -27,7 +25,7 @@ pub struct ReplicaReport {
     pub led: Option<Vec<(MemberId, bool)>>,
 }
 
-/// What one node reports.
+/// A node's status report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct NodeReport {
     /// The average event loop lag over the last few seconds.

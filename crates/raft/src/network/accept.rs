@@ -14,16 +14,16 @@ const BACKLOG: i32 = 4_096;
 pub struct Acceptor {
     listener: TcpListener,
     /// What is accepted, for messages: "a Bolt connection", for example.
-    what: &'static str,
+    description: &'static str,
     failures: LogThrottle,
 }
 
 impl Acceptor {
-    pub fn new(listener: TcpListener, what: &'static str) -> Self {
+    pub fn new(listener: TcpListener, description: &'static str) -> Self {
         if let Err(error) = socket2::SockRef::from(&listener).listen(BACKLOG) {
             tracing::debug!(%error, "the listen backlog could not be raised");
         }
-        Self { listener, what, failures: LogThrottle::default() }
+        Self { listener, description, failures: LogThrottle::default() }
     }
 
     /// Waits for the next connection.
@@ -35,7 +35,7 @@ impl Acceptor {
                     // For example, the process has no file descriptors left. Open connections are not
                     // affected.
                     if let Some(suppressed) = self.failures.due() {
-                        tracing::warn!(suppressed, %error, "{} could not be accepted", self.what);
+                        tracing::warn!(suppressed, %error, "{} could not be accepted", self.description);
                     }
                     tokio::time::sleep(ERROR_DELAY).await;
                 }

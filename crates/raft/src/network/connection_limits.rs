@@ -1,10 +1,10 @@
 //! Limits the connections on the peer port, so that an attacker cannot exhaust file descriptors or lock
 //! members out.
 //!
-//! An unauthenticated connection holds one of [`UNAUTHENTICATED_MAX`] slots. If none is free, the oldest connection
-//! is closed: a member authenticates within milliseconds, so the oldest is likely an idle attacker. An
-//! authenticated node has one connection per [`Channel`]. A new one replaces the old one, which must be left
-//! over from a network failure or a previous process.
+//! An unauthenticated connection holds one of [`UNAUTHENTICATED_MAX`] slots. If none is free, the oldest
+//! connection is closed: a member authenticates within milliseconds, so the oldest is likely an idle
+//! attacker. An authenticated node has one connection per [`Channel`]. A new one replaces the old one, which
+//! must be left over from a network failure or a previous process.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -30,7 +30,6 @@ const DELAY_PER_REJECTION: Duration = Duration::from_micros(100);
 /// A member may share an address with an attacker, and must still connect well within an election timeout.
 const DELAY_MAX: Duration = Duration::from_millis(50);
 
-/// The table of connection slots.
 pub(crate) struct ConnectionSlots(Mutex<SlotTable>);
 
 impl Default for ConnectionSlots {
@@ -130,7 +129,7 @@ impl ConnectionSlot {
 
     /// Resolves when the connection has to be closed, because its slot was given to another one.
     pub(crate) async fn closed(&mut self) {
-        // Nothing is ever sent. The error says that the sender was dropped.
+        // Nothing is ever sent. The error indicates that the sender was dropped.
         let _ = (&mut self.closed).await;
     }
 }

@@ -33,7 +33,6 @@ pub(crate) struct Frame {
     pub(crate) body: Bytes,
 }
 
-/// Appends a frame to `out`.
 pub(crate) fn put_frame(out: &mut BytesMut, group: GroupId, kind: FrameKind, request: u64, body: &Bytes) {
     let mut header = [0; HEADER_BYTES];
     let mut fields = &mut header[CHECKSUM_START..];

@@ -54,7 +54,6 @@ pub(crate) struct Credentials {
     pub(crate) tls: Option<PeerTls>,
 }
 
-/// Writes and flushes.
 pub(super) async fn write_flushed(stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
     stream.write_all(bytes).await?;
     stream.flush().await

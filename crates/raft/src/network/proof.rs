@@ -27,7 +27,7 @@ pub(crate) type Proof = [u8; PROOF_BYTES];
 pub(crate) enum HandshakeSide {
     /// The node that has opened the connection.
     Caller = 1,
-    /// The node that was called.
+    /// The node that accepted the connection.
     Callee = 2,
 }
 

@@ -136,7 +136,7 @@ impl TcpTransport {
     ///
     /// `timeout` is how long connecting may take, including the handshake (three round trips, and one more
     /// with TLS). It is also how long a peer with an outstanding request may be silent on all connections.
-    /// Both need more time over longer distances, like an election, so the caller passes the longest election
+    /// Both need more time over longer distances, like an election, so the caller passes the maximum election
     /// timeout.
     pub(crate) fn new(
         credentials: Credentials,

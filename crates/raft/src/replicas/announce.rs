@@ -1,7 +1,7 @@
 //! Propagates a change to users, privileges, databases or aliases to all nodes before it is acknowledged.
 //!
-//! Each node checks privileges and resolves names with the system group as far as it has applied it. Without this wait, a
-//! privilege that was revoked through one node could still be used through another.
+//! Each node checks privileges and resolves names with the system group as far as it has applied it. Without
+//! this wait, a privilege that was revoked through one node could still be used through another.
 
 use std::sync::Arc;
 

@@ -95,7 +95,7 @@ impl<T: Runtime> ReplicaManager<T> {
         let name = self.desired().groups.get(&group).map(|database| Arc::clone(&database.name));
         tracing::error!(database = name.as_deref(), %group, "this replica is quarantined, because {reason}");
         if group == GroupId::SYSTEM {
-            // The member has to stay open, because the other groups need its list of databases and of nodes.
+            // The member has to stay open, because the other groups need its catalog and membership.
             self.system.inner.raft.runtime_config().elect(false);
             self.system_divergence.get_or_init(|| reason.into());
         } else {

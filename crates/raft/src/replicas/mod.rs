@@ -1,7 +1,7 @@
-//! The life cycle of this node's replicas of all Raft groups but the system group (decision 0370).
+//! The lifecycle of this node's replicas of all Raft groups but the system group (decision 0370).
 //!
-//! The list of databases only says where replicas *should* be ([`DesiredState`]). What a node *has* is on its
-//! disk, and changes only like this, regardless of the list:
+//! The catalog only defines the desired placement ([`DesiredState`]). The actual state of a node is on its
+//! disk, and has only these transitions, regardless of the catalog:
 //!
 //! ```text
 //! absent --a new group names this node as an initial member--> initial member --its first entry is durable--> member
@@ -12,12 +12,12 @@
 //! ```
 //!
 //! - [`records`]: the file with the state of each replica.
-//! - [`tombstone`]: what a deleted replica leaves behind, and how the leader confirms a removal.
+//! - [`tombstone`]: the state retained for a deleted replica, and how the leader confirms a removal.
 //! - [`reconcile`]: the task that opens, closes and deletes replicas. It is the only owner of that file.
 //! - [`rebalance`]: the task that moves groups to their desired nodes.
 //! - [`reports`]: replica status reports between nodes.
 //! - [`compare`]: the task that compares fingerprints with other members.
-//! - [`announce`]: how a change of the list reaches all nodes before it is acknowledged.
+//! - [`announce`]: how a catalog change reaches all nodes before it is acknowledged.
 //! - [`decommission`]: how a node leaves the cluster without breaking a group's quorum.
 //! - [`stopped`]: how a backup gets the files of a stopped replica.
 //!
@@ -63,7 +63,7 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(50);
 /// How long another node may take to respond to one of these tasks.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The list of databases, as applied on this node.
+/// The catalog, as applied on this node.
 #[derive(Clone, Debug, Default)]
 pub struct DesiredState {
     pub groups: BTreeMap<GroupId, DesiredGroup>,
@@ -97,10 +97,11 @@ impl DesiredGroup {
 
 /// The layer on top of the replicas: the server, or a simulation. No function may block.
 pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
-    /// Returns the list of databases. `cluster` is the status of the system group, whose members are those of the cluster.
+    /// Returns the desired state from the catalog. `cluster` is the status of the system group, whose members
+    /// are those of the cluster.
     fn desired(&self, cluster: &RaftStatus) -> DesiredState;
 
-    /// Returns a channel that changes with the list.
+    /// Returns a channel that signals catalog changes.
     fn changes(&self) -> watch::Receiver<u128>;
 
     /// Creates the state machine of a replica that is about to be opened. It is empty, or has the group's seed.
@@ -294,9 +295,9 @@ impl<T: Runtime> ReplicaManager<T> {
         self.host.desired(&self.system.status())
     }
 
-    /// Returns the list with every change that was acknowledged before this call, or None if the system group
-    /// has no leader. A node that is isolated, or has just started, must not move replicas according to a
-    /// stale placement.
+    /// Returns the desired state with every change that was acknowledged before this call, or None if the
+    /// system group has no leader. A node that is isolated, or has just started, must not move replicas
+    /// according to a stale placement.
     async fn latest_desired(&self) -> Option<DesiredState> {
         self.system.read_index(RESPONSE_TIMEOUT).await.ok()?;
         Some(self.desired())

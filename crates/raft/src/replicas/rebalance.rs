@@ -1,7 +1,7 @@
 //! Moves the groups that this node leads towards their desired placement, one step at a time.
 //!
-//! A group gets its new replicas before it loses an old one. In the end the preferred primary leads, unless that node is
-//! slow.
+//! A group gets its new replicas before it loses an old one. In the end the preferred primary leads, unless
+//! that node is slow.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,8 +24,8 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// A node with this much event loop lag transfers leadership to nodes whose lag is `LAG_RATIO` times lower.
 const SLOW_LAG: Duration = Duration::from_millis(50);
 const LAG_RATIO: u32 = 8;
-/// For this long after a change of the list, the task polls frequently, because other nodes are about to
-/// create empty replicas.
+/// For this long after a catalog change, the task polls frequently, because other nodes are about to create
+/// empty replicas.
 const FAST_POLL_WINDOW: Duration = Duration::from_millis(500);
 
 /// A step toward a group's desired placement.
@@ -122,7 +122,7 @@ async fn execute<T: Runtime>(member: &Member<T>, step: RebalanceStep) {
     }
 }
 
-/// Returns what the leader of a group has to do next. `can_be_added` returns the address of a node that has opened a replica.
+/// Returns the leader's next step. `can_be_added` returns a node's address if its replica is open.
 fn next_step(
     leader: MemberId,
     members: &[MemberStatus],

@@ -403,8 +403,8 @@ impl<T: Runtime> Reconciler<T> {
         Ok(())
     }
 
-    /// Returns the dropped groups that still have data on this node. A group after the last one of the list
-    /// is not dropped: the list here is behind, for example after a restart.
+    /// Returns the dropped groups that still have data on this node. A group id above the catalog's highest
+    /// does not count as dropped: the local catalog is stale, for example after a restart.
     fn dropped(&self, desired: &DesiredState) -> BTreeSet<GroupId> {
         let known = self.records.groups.keys().copied().chain(self.node.environment.log.groups());
         known
@@ -419,9 +419,9 @@ impl<T: Runtime> Reconciler<T> {
         self.failures.remove(&group);
         self.node.states.lock().remove(&group);
         self.node.requests.lock().quarantine.remove(&group);
-        // After a restart the list may name the group again briefly, and the record keeps a half-deleted
-        // replica closed. A full disk has no space for the record, and dropping a database is how it gets
-        // space.
+        // After a restart a stale catalog may briefly contain the group again, and the tombstone keeps a
+        // half-deleted replica closed. The tombstone is optional on a full disk, where dropping a database
+        // must still free space.
         match self.set_phase(group, Phase::Removed).await {
             Err(error) if !is_no_space(&error) => return Err(error),
             _ => self.erase(group).await?,

@@ -1,8 +1,8 @@
 //! Copies the snapshot and the log of a stopped replica for a backup, without loading its state.
 //!
-//! A stopped group has no leader, so no member knows which of its entries are committed. But the log with the highest last
-//! entry among all members contains every committed one. The backup takes that copy, and replays it outside of the node.
-//! `docs/format/cluster_backup.md` describes the stream.
+//! A stopped group has no leader, so no member knows which of its entries are committed. But the log with the
+//! highest last entry among all members contains every committed one. The backup takes that copy, and replays
+//! it outside of the node. `docs/format/cluster_backup.md` describes the stream.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;

@@ -54,7 +54,7 @@ impl<T: Runtime> MemberState<T> {
             self.change_members(Change::Remove { id }).await.map_err(|error| error.to_string())?;
         }
         let confirmed = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
-        // A step that has not reached the log yet may be based on an older list of databases.
+        // A step that has not reached the log yet may be based on an older catalog.
         let is_changing = self.watched.change.lock().is_some();
         let read_index = confirmed.map_err(|error| error.to_string())?.read_log_id().index();
         let members = self.raft.with_raft_state(move |state| {

@@ -146,8 +146,8 @@ pub(crate) fn draw(bound: u64) -> u64 {
     scheduler.state.lock().random.random_range(0..bound)
 }
 
-/// Runs `test` once for each of `runs` seeds. The environment variable `SAMYAMA_INTERLEAVINGS` gives other seeds, as
-/// `FIRST..END`.
+/// Runs `test` once for each of `runs` seeds. The environment variable `SAMYAMA_INTERLEAVINGS` gives other
+/// seeds, as `FIRST..END`.
 ///
 /// # Panics
 /// With the seed, if a thread panics or the threads wait for each other. The other threads of that run stay parked.

@@ -1,9 +1,9 @@
 //! Reserves ports that stay free until this process ends, even while a node is stopped.
 //!
 //! A port that the kernel chooses (bind to port 0) lies in the range for outgoing connections. Between the
-//! choice and the start of the node, the kernel may give it to any other socket of the machine. So the ports here
-//! are below that range. They are reserved in blocks, with the same lock files as `samyama.testing.ports`, because
-//! the Python tests run at the same time.
+//! choice and the start of the node, the kernel may give it to any other socket of the machine. So the ports
+//! here are below that range. They are reserved in blocks, with the same lock files as
+//! `samyama.testing.ports`, because the Python tests run at the same time.
 
 use std::fs::File;
 use std::net::TcpListener;
@@ -23,7 +23,7 @@ struct Block {
 
 static BLOCKS: Mutex<Vec<Block>> = Mutex::new(Vec::new());
 
-/// Returns an address on loopback whose port no other test gets.
+/// Returns a loopback address with a port unique to this test.
 pub fn address() -> String {
     let mut blocks = BLOCKS.lock().unwrap();
     loop {

@@ -1,7 +1,7 @@
 //! The users, privileges, databases and aliases of a cluster as typed values, derived from the graph of the database `system`.
 //!
-//! The procedures in `python/samyama/_engine/admin` write that graph. The state machine derives a new catalog after each change, so
-//! that a statement finds its database and its privileges without reading a graph.
+//! The procedures in `python/samyama/_engine/admin` write that graph. The state machine derives a new catalog
+//! after each change, so that a statement finds its database and its privileges without reading a graph.
 
 mod derive;
 

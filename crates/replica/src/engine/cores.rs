@@ -1,7 +1,7 @@
 //! Uses idle cores to parallelize large reads.
 //!
-//! A helper thread works only while the long reads of the process and their helpers leave a core free. It has a
-//! lower priority than the threads for writes, heartbeats and small reads.
+//! A helper thread works only while the long reads of the process and their helpers leave a core free. It has
+//! a lower priority than the threads for writes, heartbeats and small reads.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};

@@ -41,7 +41,7 @@ pub enum Program {
 pub trait CachedPlan: Send + Sync {
     fn plan(&self) -> &Plan;
 
-    /// Returns the flag that says whether the last run took too long for a serving thread.
+    /// Returns the flag that indicates whether the last run took too long for a serving thread.
     fn was_long(&self) -> &AtomicBool;
 }
 
@@ -386,7 +386,7 @@ pub fn too_many_rows(bytes_max: usize) -> ExecError {
     ))
 }
 
-/// What a read returns besides its rows.
+/// The metadata of a read result.
 #[derive(Default)]
 pub struct ReadDone {
     pub profile: Option<Value>,

@@ -167,8 +167,8 @@ impl History {
         })
     }
 
-    /// Returns the position after the last transaction that was committed at or before a time. Returns None if the history begins
-    /// later.
+    /// Returns the position after the last transaction that was committed at or before a time. Returns None
+    /// if the history begins later.
     pub fn position_at(&self, time_us: u64) -> Option<Position> {
         let Some(segment) = self.first_segment(|last| last.commit_us > time_us) else {
             return (self.last.commit_us <= time_us).then_some(self.last);

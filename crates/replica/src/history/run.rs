@@ -1,5 +1,5 @@
-//! A run: consecutive transactions as the archive stores them (`docs/format/history.md`). Runs that follow each other can be
-//! concatenated.
+//! A run: consecutive transactions as the archive stores them (`docs/format/history.md`). Runs that follow
+//! each other can be concatenated.
 
 use std::io::{self, Write};
 

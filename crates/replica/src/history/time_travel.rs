@@ -23,8 +23,8 @@ impl<E> From<FormatError> for TimeTravelError<E> {
     }
 }
 
-/// Returns the graph at the base of `segments`, which must reach at least to the last transaction of `later`. Its fingerprint is
-/// checked. `step` is called before each effect is applied.
+/// Returns the graph at the base of `segments`, which must reach at least to the last transaction of `later`.
+/// Its fingerprint is checked. `step` is called before each effect is applied.
 pub fn graph_before<E>(
     later: &View,
     segments: &[HistorySegment],

@@ -33,8 +33,8 @@
 //! the writer rejects new ones while the table is full of unexpired keys. This never affects writes that have
 //! only a forwarding key.
 //!
-//! Idempotency keys are scoped to their user ([`user_scoped_key`]), so users cannot claim or probe each other's
-//! keys.
+//! Idempotency keys are scoped to their user ([`user_scoped_key`]), so users cannot claim or probe each
+//! other's keys.
 //!
 //! [`CLIENT_KEY_AGE_MS_MIN`]: crate::limits::CLIENT_KEY_AGE_MS_MIN
 
@@ -109,8 +109,8 @@ impl TransactionKeys {
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct KeyRecord {
     pub keys: TransactionKeys,
-    /// Whether the entry carries the key alone, without effects, so that no transaction with this forwarding key
-    /// can take effect later.
+    /// Whether the entry carries the key alone, without effects, so that no transaction with this forwarding
+    /// key can take effect later.
     pub is_abandoned: bool,
     /// The time on the leader's clock, in milliseconds since the epoch. 0 without an idempotency key.
     pub timestamp_ms: u64,

@@ -63,8 +63,8 @@ struct ClientApplied {
     timestamp_ms: u64,
 }
 
-/// The table. It is cheap to clone: the idempotency keys are in a persistent map, and few forwarding keys are kept
-/// at a time.
+/// The table. It is cheap to clone: the idempotency keys are in a persistent map, and few forwarding keys are
+/// kept at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyTable {
     forwarding: BTreeMap<u64, NodeKeys>,

@@ -1,9 +1,9 @@
 //! The replicated state machine: it applies committed entries and publishes a view after each batch.
 //!
-//! A follower decodes the effects of an entry and applies them to a draft. On the leader the writer has already
-//! built the view of each of its entries, so that view is published as it is and no effect is applied twice.
-//! If `SAMYAMA_VERIFY` is set, the leader applies the effects as well and compares the fingerprints. What an
-//! entry does depends on the log alone, so all nodes reach the same state.
+//! A follower decodes the effects of an entry and applies them to a draft. On the leader the writer has
+//! already built the view of each of its entries, so that view is published as it is and no effect is applied
+//! twice. If `SAMYAMA_VERIFY` is set, the leader applies the effects as well and compares the fingerprints.
+//! What an entry does depends on the log alone, so all nodes reach the same state.
 //!
 //! The fence: an entry is ignored if the leader that computed it is not the leader in its log id, or if its
 //! first transaction number is not the next one.
@@ -53,8 +53,8 @@ pub struct Machine {
     /// Set while [`ReplicaState`] is being changed. A panic in that time cannot be undone.
     is_publishing: bool,
     is_seeded: bool,
-    /// See [`StateMachine::set_recovering`]. A published view would make each batch copy the pages that it changes, which can double
-    /// the memory of a graph.
+    /// See [`StateMachine::set_recovering`]. A published view would make each batch copy the pages that it
+    /// changes, which can double the memory of a graph.
     is_recovering: bool,
     /// None unless this is the database `system`.
     catalog: Option<Arc<SharedCatalog>>,

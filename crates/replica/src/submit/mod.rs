@@ -95,7 +95,6 @@ pub trait Leader: Sync {
     /// The local applied state and clock.
     fn replica(&self) -> &ReplicaState;
 
-    /// The allocator for forwarding keys.
     fn keys(&self) -> &Arc<KeyAllocator>;
 
     /// The known leader, which may be this member.

@@ -47,8 +47,8 @@ impl Contention {
         }
     }
 
-    /// Keeps the update locks of a committing transaction in force if it has changed what they cover. Otherwise one write to
-    /// read-mostly data would serialize all of its readers.
+    /// Keeps the update locks of a committing transaction in force if it has changed what they cover.
+    /// Otherwise one write to read-mostly data would serialize all of its readers.
     pub(super) fn review(&mut self, transaction: &Transaction, now: Instant) {
         for (plan, locked) in &transaction.contended {
             let Some((reads, until)) = self.plans.get_mut(plan) else { continue };

@@ -65,12 +65,12 @@ impl Core {
     }
 
     /// Opens the writer on the published graph.
-    pub fn open(&mut self, epoch: WriterEpoch, published: &Published, bounds: WriterLimits) {
+    pub fn open(&mut self, epoch: WriterEpoch, published: &Published, limits: WriterLimits) {
         assert!(self.open.is_none(), "the writer is already opening");
         let mut head = Head::new(epoch, &published.view, Arc::clone(&self.replica));
-        head.reserve(NodeId(bounds.entity_id_min), RelationshipId(bounds.entity_id_min));
+        head.reserve(NodeId(limits.entity_id_min), RelationshipId(limits.entity_id_min));
         head.reserve(self.allocated_ids.0, self.allocated_ids.1);
-        self.open = Some(OpenEpoch::new(head, self.next_generation, bounds.retained_bytes_max, bounds.locks));
+        self.open = Some(OpenEpoch::new(head, self.next_generation, limits.retained_bytes_max, limits.locks));
         self.next_generation += 1;
     }
 

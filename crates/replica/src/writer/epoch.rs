@@ -30,8 +30,8 @@ pub struct Waiter {
     pub outcome: Option<Result<WriteResult, ExecError>>,
     /// The number of its transaction, if it has one in the log.
     pub number: Option<u64>,
-    /// For a job without effects: the number of a later transaction of its session, in the same entry. If that one is
-    /// applied, this job must not run again, because it would then run after it.
+    /// For a job without effects: the number of a later transaction of its session, in the same entry. If
+    /// that one is applied, this job must not run again, because it would then run after it.
     pub followed_by: Option<u64>,
     /// The keys of its transaction.
     pub keys: TransactionKeys,
@@ -225,7 +225,7 @@ impl OpenEpoch {
         }
     }
 
-    /// Records a transaction that has been put on the head. Its job waits for the entry.
+    /// Records a transaction that was merged into the head. Its job waits for the entry.
     pub(super) fn committed(
         &mut self,
         job: Job,

@@ -260,8 +260,8 @@ pub enum Rejection {
     Overloaded,
     /// The job waited too long in the queue.
     QueueTimeout,
-    /// The forwarding key belongs to a process that no longer runs, or was resolved or dropped. Nothing may take
-    /// effect under such a key.
+    /// The forwarding key belongs to a process that no longer runs, or was resolved or dropped. Nothing may
+    /// take effect under such a key.
     StaleKey,
     /// The idempotency key table is full and no key is old enough to evict.
     KeysFull,

@@ -385,11 +385,11 @@ mod tests {
         Job { id, ..Job::new(JobKind::Resolve { key }).0 }
     }
 
-    fn read_of(node: usize) -> ReadSet {
+    fn read_node(node: usize) -> ReadSet {
         ReadSet::from_iter([Read::Node(NodeId(node as u64))])
     }
 
-    fn creation_of(count: usize) -> HeldChanges {
+    fn create_nodes(count: usize) -> HeldChanges {
         let create = |id| Effect::CreateNode {
             id: NodeId(id),
             labels: Default::default(),
@@ -405,9 +405,9 @@ mod tests {
     #[test]
     fn skipping_a_wait_that_would_deadlock_does_not_skip_the_others() {
         for count in [2, LIGHT_EFFECTS_MAX + 1] {
-            let (mut locks, changes) = (Locks::default(), creation_of(count));
-            locks.enqueue(&mut job(1)).reads = read_of(1);
-            locks.enqueue(&mut job(2)).reads = read_of(0);
+            let (mut locks, changes) = (Locks::default(), create_nodes(count));
+            locks.enqueue(&mut job(1)).reads = read_node(1);
+            locks.enqueue(&mut job(2)).reads = read_node(0);
             let request = LockRequest { changes: Some(&changes), ..LockRequest::default() };
             for (waiter, holder) in [(2, 3), (3, 4)] {
                 let cause = WaitCause::Read(ReadKind::Global);
@@ -423,10 +423,10 @@ mod tests {
     fn only_readers_of_its_changes_queue_behind_a_waiting_commit() {
         for count in [1, LIGHT_CHANGES_MAX + 1] {
             let mut locks = Locks::default();
-            locks.enqueue(&mut job(1)).changes = Some(creation_of(count));
+            locks.enqueue(&mut job(1)).changes = Some(create_nodes(count));
             let waits = |node| {
                 locks
-                    .blocker(2, &LockRequest { reads: Some(&read_of(node)), ..LockRequest::default() })
+                    .blocker(2, &LockRequest { reads: Some(&read_node(node)), ..LockRequest::default() })
                     .is_some()
             };
             assert_eq!([count - 1, count].map(waits), [true, false]);

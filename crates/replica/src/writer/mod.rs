@@ -4,7 +4,8 @@
 //!   waits for disk or network.
 //! - `outcomes.rs` responds to the jobs of an entry when its outcome is known.
 //! - `core.rs` is the I/O-free core that turns jobs into entries and responses.
-//! - `steps.rs` runs the statements of explicit transactions, and `commit.rs` puts a draft on the head, as `merge.rs` chooses.
+//! - `steps.rs` runs the statements of explicit transactions, and `commit.rs` merges a draft into the head,
+//!   using the path that `merge.rs` selects.
 //! - `pool.rs` moves statements that take too long for the writer to other threads.
 //! - `job.rs` defines requests and replies.
 //! - `epoch.rs` is one epoch of the writer, with everything that is dropped when it ends.

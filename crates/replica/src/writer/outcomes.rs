@@ -44,7 +44,6 @@ impl Writer {
         }
     }
 
-    /// Handles the outcome of a proposal.
     pub(super) fn handle_outcome(&mut self, arrival: Arrival) {
         match self.in_flight.record(arrival, self.host.now()) {
             None => {}
@@ -101,7 +100,7 @@ impl Writer {
     /// Such an entry may still commit, so its clients get an unknown outcome. The writer closes and reopens
     /// once all its proposals are resolved.
     pub(super) fn time_out_entries(&mut self) {
-        for (header, waiters) in self.in_flight.tick(self.host.now(), self.bounds.commit_timeout) {
+        for (header, waiters) in self.in_flight.tick(self.host.now(), self.limits.commit_timeout) {
             let epoch = header.epoch;
             tracing::warn!(
                 ?epoch,

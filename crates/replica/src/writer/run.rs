@@ -37,7 +37,7 @@ pub type ReadyReceiver = watch::Receiver<Option<(Leadership, LogIndex)>>;
 pub trait ProposalLog: Send + Sync + 'static {
     /// Proposes an entry. Resolves when it is applied locally or the proposal fails.
     fn propose(&self, payload: Bytes) -> Proposal;
-    /// Returns the channel that says whether the writer may be open.
+    /// Returns the channel that indicates whether the writer may be open.
     fn ready(&self) -> ReadyReceiver;
     /// Returns whether this node is or may become the leader.
     fn may_lead(&self) -> bool;
@@ -80,7 +80,7 @@ pub struct WriterHandle {
 
 impl WriterHandle {
     /// Starts the writer as a task on the host of `replica`.
-    pub fn start(log: Arc<dyn ProposalLog>, replica: Arc<ReplicaState>, bounds: WriterLimits) -> Self {
+    pub fn start(log: Arc<dyn ProposalLog>, replica: Arc<ReplicaState>, limits: WriterLimits) -> Self {
         let (sender, receiver) = mpsc::unbounded_channel();
         let metrics = Arc::new(WriterMetrics::default());
         let host = Arc::clone(replica.host());
@@ -95,7 +95,7 @@ impl WriterHandle {
             pool_threads: Arc::default(),
             sealed: VecDeque::new(),
             in_flight: InFlight::new(host.now()),
-            bounds,
+            limits,
             last_epoch: None,
             appended: false,
             is_busy: false,
@@ -159,7 +159,7 @@ pub(super) struct Writer {
     /// only queue behind them.
     pub(super) sealed: VecDeque<Sealed>,
     pub(super) in_flight: InFlight,
-    pub(super) bounds: WriterLimits,
+    pub(super) limits: WriterLimits,
     /// The current or most recent epoch.
     pub(super) last_epoch: Option<WriterEpoch>,
     /// Whether the log may contain an entry of the last epoch.
@@ -209,7 +209,7 @@ impl Writer {
         }
     }
 
-    /// Returns true if something could become overdue, or the writer waits to open. The writer of an idle database has no timer.
+    /// Returns true if a timeout is pending, or the writer waits to open. An idle writer has no timer.
     fn needs_ticks(&self) -> bool {
         let waits = match &self.core.open {
             Some(open) => !open.locks.is_empty(),
@@ -283,7 +283,7 @@ impl Writer {
     fn has_capacity(&self) -> bool {
         self.sealed.is_empty()
             && self.in_flight.len() < ENTRIES_IN_FLIGHT_MAX
-            && self.in_flight.bytes() < self.bounds.uncommitted_bytes_max
+            && self.in_flight.bytes() < self.limits.uncommitted_bytes_max
     }
 
     fn drain(&mut self) {
@@ -339,7 +339,7 @@ impl Writer {
     fn start_preparations(&mut self) {
         for mut job in std::mem::take(&mut self.core.preparing) {
             let Some(sender) = self.pool.upgrade() else { return };
-            let entries_max = self.bounds.locks.read_set_entries_max;
+            let entries_max = self.limits.locks.read_set_entries_max;
             (job.queued_since, job.attempts.blocked_since) = (None, None);
             self.host.spawn_blocking(Box::new(move || {
                 job.prepare(entries_max);
@@ -465,7 +465,7 @@ impl Writer {
             return;
         }
         tracing::debug!(term = leader.term, index = published.index, "opening the writer");
-        self.core.open(epoch, &published, self.bounds);
+        self.core.open(epoch, &published, self.limits);
         self.last_epoch = Some(epoch);
         self.appended = false;
         self.metrics.epochs.fetch_add(1, Ordering::Relaxed);

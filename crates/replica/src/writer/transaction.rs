@@ -185,8 +185,8 @@ impl Transaction {
         if count > TRANSACTION_EFFECTS_MAX {
             return Err(format!("it has more than {TRANSACTION_EFFECTS_MAX} changes"));
         }
-        // A schema change cannot be reordered with other commits, so the writer has to apply the whole transaction again.
-        // An empty database has no traffic to stall, and an atomic restore needs this.
+        // A schema change cannot be reordered with other commits, so the writer has to apply the whole
+        // transaction again. An empty database has no traffic to stall, and an atomic restore needs this.
         if count > LIGHT_EFFECTS_MAX && self.estimated_at_bytes.is_some() && head.node_count() > 0 {
             return Err(format!("it combines a schema change with more than {LIGHT_EFFECTS_MAX} changes"));
         }
@@ -243,7 +243,7 @@ impl Transaction {
         (self.needs_rebuild, self.last_view, self.draft) = (true, None, self.before.clone());
     }
 
-    /// Records what `contention.rs` needs to learn from the outcome.
+    /// Records the outcome for `contention.rs`.
     pub(super) fn record_plan(&mut self, plan: u64, contended: Option<&ReadSet>) {
         if self.plans.len() < CONTENDED_PLANS_PER_TRANSACTION_MAX && !self.plans.contains(&plan) {
             self.plans.push(plan);

@@ -50,8 +50,8 @@ impl OpenEpoch {
         }
     }
 
-    /// Checks that no commit after the transaction's snapshot has changed what these reads found, or what these effects cost. The writer applies
-    /// effects without limits on time and memory.
+    /// Checks that no commit after the transaction's snapshot has changed what these reads found, or what
+    /// these effects cost. The writer applies effects without limits on time and memory.
     pub(super) fn validate(
         &self,
         transaction: &Transaction,
@@ -100,8 +100,8 @@ impl OpenEpoch {
         self.validate(transaction, &transaction.reads, &[])
     }
 
-    /// Advancing rebuilds the draft, so a large transaction does it only when validation has cost as much, or before the history
-    /// overflows.
+    /// Advancing rebuilds the draft, so a large transaction does it only when validation has cost as much, or
+    /// before the history overflows.
     fn should_advance(&self, transaction: &mut Transaction) -> bool {
         let Some(lag) = self.history.safe_lag(transaction.base()).filter(|_| transaction.is_large()) else {
             return true;

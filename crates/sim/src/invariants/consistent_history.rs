@@ -15,8 +15,7 @@ use samyama_replica::history::{History, run};
 
 use super::{Event, Invariant};
 
-/// Whole graphs are compared at one in this many events, and time travel reads go that many transactions
-/// back.
+/// Full comparisons run once per this many events. Time-travel reads go back as many transactions.
 const COMPARE_INTERVAL: u64 = 61;
 
 /// Nodes by their ids, and relationships by their ids and ends, each with its state as text.

@@ -107,6 +107,6 @@ pub trait Invariant: Send {
     /// Checks an event.
     ///
     /// # Errors
-    /// When the property is violated. The message says what was seen.
+    /// When the property is violated. The message describes what was seen.
     fn observe(&mut self, event: &Event) -> Result<(), String>;
 }

@@ -13,10 +13,10 @@ pub struct MonotonicVotes {
 }
 
 impl MonotonicVotes {
-    fn compare(&self, node: MemberId, what: &str, vote: Option<Leadership>) -> Result<(), String> {
+    fn compare(&self, node: MemberId, stage: &str, vote: Option<Leadership>) -> Result<(), String> {
         match self.accepted.get(&node) {
             Some(accepted) if vote.is_none_or(|vote| vote < *accepted) => Err(format!(
-                "node {node} accepted {accepted:?}, but its vote {what} is {vote:?}: it could vote twice"
+                "node {node} accepted {accepted:?}, but its vote {stage} is {vote:?}: it could vote twice"
             )),
             _ => Ok(()),
         }

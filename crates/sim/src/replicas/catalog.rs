@@ -20,7 +20,7 @@ pub struct Catalog {
 pub struct Database {
     pub initial_members: InitialMembers,
     pub is_stopped: bool,
-    /// All nodes, in the order in which they should get a replica if they are members of the cluster.
+    /// All nodes, in order of placement preference. Only cluster members are eligible.
     pub preferred: Vec<MemberId>,
     pub primaries: usize,
     pub secondaries: usize,

@@ -59,7 +59,7 @@ impl SnapshotSource for ChecksumSnapshot {
     }
 }
 
-/// Reads what [`ChecksumSnapshot`] has written, as a `u32`.
+/// Decodes a [`ChecksumSnapshot`] as a `u32`.
 pub fn decode(input: &mut dyn Read) -> io::Result<StagedState> {
     let mut bytes = [0; 4];
     input.read_exact(&mut bytes)?;

@@ -4,7 +4,7 @@
 //! 2. Liveness: a majority of the nodes is healed, and the others stay as they are. Within a time limit, the
 //!    majority must have a leader, accept a write and converge. Then all nodes are healed, and all must
 //!    converge.
-//! 3. Verification: the content of the graph is compared with what every client observed.
+//! 3. Verification: the graph is checked against the client histories.
 
 pub mod moves;
 

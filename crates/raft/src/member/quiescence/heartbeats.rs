@@ -59,7 +59,7 @@ struct LedGroupState {
 
 #[derive(Default)]
 struct Follower {
-    /// The version of the list that it has.
+    /// The version of the idle group list that the peer has.
     version: u64,
     responded: Option<Instant>,
     /// When the first heartbeat was sent to it.
@@ -285,7 +285,6 @@ impl CoalescedHeartbeats {
 }
 
 impl HeartbeatState {
-    /// Returns the heartbeats that are due now.
     fn due_heartbeats(&mut self, now: Instant, timeout: Duration) -> Vec<(MemberId, Request)> {
         let targets: BTreeSet<MemberId> =
             self.led.values().flat_map(|led| led.others.iter().map(|(id, _)| *id)).collect();

@@ -51,8 +51,8 @@ impl Quiescence {
 
 /// A member whose timers can be stopped.
 pub(crate) trait QuiescentMember: Send + Sync {
-    /// Stops the timers of a follower. Returns false if it knows another leader, or has not applied all entries up to
-    /// `last`.
+    /// Stops the timers of a follower. Returns false if it knows another leader, or has not applied all
+    /// entries up to `last`.
     fn try_quiesce(&self, leader: Leadership, last: LogIndex) -> bool;
 
     /// Returns the leadership under which the timers are stopped.
@@ -222,8 +222,8 @@ pub(crate) struct IdleDetector {
 }
 
 impl IdleDetector {
-    /// Stops the timers of a leader if its group is idle. `leads` is its leadership and whether all entries are
-    /// applied.
+    /// Stops the timers of a leader if its group is idle. `leads` is its leadership and whether all entries
+    /// are applied.
     pub(crate) fn check_idle<T: Runtime>(
         &mut self,
         inner: &Arc<MemberState<T>>,
@@ -241,7 +241,7 @@ impl IdleDetector {
             }
             return;
         }
-        let leads = leads.filter(|(own, _)| *inner.idle.transferred.lock() != Some(*own));
+        let leads = leads.filter(|(leadership, _)| *inner.idle.transferred.lock() != Some(*leadership));
         let Some((leadership, has_applied_all)) = leads else {
             self.since = None;
             return inner.heartbeats.withdraw(inner.group);
@@ -285,9 +285,9 @@ impl<T: Runtime> MemberState<T> {
         self.raft.runtime_config().tick(false);
     }
 
-    /// Stops the timers of this leader, unless something was written after `writes` writes.
-    fn stop_unless_written(&self, own: Leadership, writes: u64) {
-        self.stop_timers(own);
+    /// Stops this leader's timers, unless the write count has moved past `writes`.
+    fn stop_unless_written(&self, leadership: Leadership, writes: u64) {
+        self.stop_timers(leadership);
         if self.idle.writes.load(Ordering::SeqCst) != writes {
             self.wake();
         }

@@ -242,14 +242,14 @@ async fn a_keyed_transaction_replays_each_result() {
     let stored_results = stored_results::read(&applied.stored_results).expect("valid encoding");
     let reported: Vec<_> = stored_results
         .iter()
-        .map(|a| (a.digest, a.rows.as_ref().map(|rows| integer_of(&rows.values[0]))))
+        .map(|a| (a.digest, a.rows.as_ref().map(|rows| as_integer(&rows.values[0]))))
         .collect();
     assert_eq!(reported, [(0, Some(1)), (1, Some(2)), (2, Some(3))]);
     assert_eq!(fixture.counter(0), 3);
     fixture.check_replica();
 }
 
-fn integer_of(value: &Value) -> i64 {
+fn as_integer(value: &Value) -> i64 {
     match value {
         Value::Integer(integer) => *integer,
         other => panic!("expected an integer, got {other:?}"),

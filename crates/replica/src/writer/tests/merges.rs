@@ -48,7 +48,7 @@ async fn schema_changes_overtake_only_the_first_rebase_of_a_large_commit() {
     let replica = Fixture::new(0).await.replica;
     let core = &mut Core::new(Arc::clone(&replica), Arc::default());
     let epoch = WriterEpoch { leader: Leadership { term: 2, node: 1 }, opened_at: 0 };
-    core.open(epoch, &replica.published(), bounds(usize::MAX));
+    core.open(epoch, &replica.published(), writer_limits(usize::MAX));
     let nodes_and_indexes = |core: &Core| {
         let head = core.open.as_ref().expect("open transaction").head.draft();
         (head.node_count(), head.indexes().count())

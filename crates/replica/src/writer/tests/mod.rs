@@ -178,7 +178,8 @@ impl Fixture {
         };
         let log = Arc::new(FakeLog { state: Mutex::new(state), ready: watch::Sender::new(None) });
         let writer_log = Arc::clone(&log) as Arc<dyn ProposalLog>;
-        let writer = WriterHandle::start(writer_log, Arc::clone(&replica), bounds(uncommitted_bytes_max));
+        let writer =
+            WriterHandle::start(writer_log, Arc::clone(&replica), writer_limits(uncommitted_bytes_max));
         let fixture = Self { log, replica, writer };
         fixture.elect(1, None);
         let set_up = fixture.write(move |draft: &mut Draft| {
@@ -237,7 +238,6 @@ impl Fixture {
         }
     }
 
-    /// Waits until the condition holds.
     async fn wait_until(&self, description: &str, condition: impl Fn(&LogState) -> bool) {
         let deadline = Instant::now() + Duration::from_secs(10);
         while !condition(&self.log.state.lock()) {
@@ -297,7 +297,7 @@ impl Fixture {
     }
 }
 
-fn bounds(uncommitted_bytes_max: usize) -> WriterLimits {
+fn writer_limits(uncommitted_bytes_max: usize) -> WriterLimits {
     WriterLimits {
         uncommitted_bytes_max,
         entity_id_min: 0,

@@ -18,7 +18,6 @@ enum EntryOutcome {
     Unknown,
 }
 
-/// The outcome reported to the client.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum ClientOutcome {
     Done,
@@ -186,7 +185,7 @@ async fn reported_outcomes_are_accurate() {
             resolve_entry(&fixture, behavior, eventual);
             let reported = match client.await.expect("task completes") {
                 Reply::Response(response) if response.outcome.is_ok() => ClientOutcome::Done,
-                Reply::Rejected(rejection) => ClientOutcome::Failed(code_of(&rejection)),
+                Reply::Rejected(rejection) => ClientOutcome::Failed(error_code(&rejection)),
                 _ => panic!("neither completed nor rejected"),
             };
             let description =
@@ -241,7 +240,7 @@ fn resolve_entry(fixture: &Fixture, behavior: ProposalScript, eventual: EntryOut
     }
 }
 
-fn code_of(rejection: &Rejection) -> &'static str {
+fn error_code(rejection: &Rejection) -> &'static str {
     let code = from_rejection(rejection).code;
     [codes::LEASE_EXPIRED, codes::UNAVAILABLE, codes::COMMIT_FAILED, codes::UNKNOWN_ERROR]
         .into_iter()

@@ -5,7 +5,7 @@ use samyama_api::codes;
 
 use super::*;
 
-fn code_of(reply: Reply) -> &'static str {
+fn error_code(reply: Reply) -> &'static str {
     match reply {
         Reply::Response(response) => response.outcome.err().map_or("done", |error| error.code),
         Reply::Duplicate(_) | Reply::Rejected(_) => panic!("a panic becomes a statement error"),
@@ -23,7 +23,7 @@ async fn a_statement_panic_changes_nothing_and_the_writer_continues() {
     let fixture = Fixture::new(1).await;
     let (before, epochs) = (fixture.replica.published().view.fingerprint(), epochs(&fixture));
     for _ in 0..3 {
-        assert_eq!(code_of(fixture.write(panic_midway).await), codes::UNKNOWN_ERROR);
+        assert_eq!(error_code(fixture.write(panic_midway).await), codes::UNKNOWN_ERROR);
     }
     assert_eq!(fixture.replica.published().view.fingerprint(), before);
     expect_response(fixture.write(increment(0)).await);
@@ -38,7 +38,7 @@ async fn pool_panics_are_handled_like_inline_panics() {
         Some(_) => Err(failed(ErrorKind::BudgetSpent, "too long")),
         None => panic_midway(draft),
     }));
-    assert_eq!(code_of(fixture.writer.run(JobKind::Write { statement }).await), codes::UNKNOWN_ERROR);
+    assert_eq!(error_code(fixture.writer.run(JobKind::Write { statement }).await), codes::UNKNOWN_ERROR);
     expect_response(fixture.write(increment(0)).await);
     fixture.check_replica();
 }

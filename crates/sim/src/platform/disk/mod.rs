@@ -61,7 +61,6 @@ pub enum MetadataOrder {
     Any,
 }
 
-/// The faults of a disk.
 #[derive(Default)]
 struct DiskFaults {
     /// The kind of call that is going to fail, and the number of such calls until then.

@@ -1,6 +1,6 @@
 //! Runs in which databases are created, moved, stopped, started and dropped, and nodes join and leave, while faults occur.
 //!
-//! Each node runs the real life cycle of replicas ([`samyama_raft::replicas`]) for a [`host`] of the
+//! Each node runs the real lifecycle of replicas ([`samyama_raft::replicas`]) for a [`host`] of the
 //! simulation. An [`operator`] changes the [`catalog`] of databases at random, including ill-advised changes.
 //! The state of each database is a [`checksum`] of its log. These properties must hold:
 //!
@@ -167,8 +167,7 @@ async fn read(cluster: &Cluster, group: GroupId) {
     }
 }
 
-/// Waits until every database accepts a write and is where it should be, and nothing else is left on the
-/// disks.
+/// Waits until every database is writable and correctly placed, and no obsolete replica remains on disk.
 pub async fn wait_converged(cluster: &Cluster) -> bool {
     let started = now();
     loop {

@@ -76,7 +76,7 @@ pub async fn create(cluster: &Cluster) {
     cluster.world.count("databases created");
 }
 
-/// Changes the list of databases.
+/// Updates the catalog.
 pub async fn change(cluster: &Cluster, edit: impl FnOnce(&mut Catalog)) {
     commit(cluster, |catalog, _| edit(catalog)).await;
 }
