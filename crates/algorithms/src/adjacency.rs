@@ -143,7 +143,7 @@ impl<'a> Topology<'a> {
         if *is_undirected {
             return Ok(None);
         }
-        // The entry after a node's own serves as its write cursor and ends up as the next node's offset.
+        // The next node's entry serves as this node's write cursor, and ends up as the next node's offset.
         let mut offsets = vec![0; self.node_count() + 2];
         targets.iter().for_each(|target| offsets[*target as usize + 2] += 1);
         (2..offsets.len()).for_each(|index| offsets[index] += offsets[index - 1]);
@@ -168,7 +168,7 @@ impl<'a> Topology<'a> {
     }
 
     /// Returns the union of two graphs on the same nodes. Both must be weighted, or both unweighted.
-    pub fn joined(self, other: Self, job: &Computation<'_>) -> Result<OwnedTopology, ExecError> {
+    pub fn union(self, other: Self, job: &Computation<'_>) -> Result<OwnedTopology, ExecError> {
         let mut joined =
             OwnedTopology { adjacency: Adjacency::new(true), weights: self.weights.map(|_| Vec::new()) };
         let mut edges = Vec::new();
@@ -182,7 +182,7 @@ impl<'a> Topology<'a> {
     }
 
     /// Removes self-loops and merges parallel relationships, summing their weights.
-    pub fn simplified(self, job: &Computation<'_>) -> Result<OwnedTopology, ExecError> {
+    pub fn simplify(self, job: &Computation<'_>) -> Result<OwnedTopology, ExecError> {
         let adjacency = Adjacency::new(self.adjacency.is_undirected);
         let mut simple = OwnedTopology { adjacency, weights: self.weights.map(|_| Vec::new()) };
         let mut edges = Vec::new();

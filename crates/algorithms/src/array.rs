@@ -58,8 +58,8 @@ impl Array {
             Self::Integers(items) => Value::Integer(items[index]),
             Self::Floats(items) => Value::Float(items[index]),
             Self::Embeddings { dimension, coordinates } => {
-                let own = &coordinates[index * dimension..][..*dimension];
-                own.iter().map(|x| Value::Float((*x).into())).collect::<Vec<_>>().into()
+                let vector = &coordinates[index * dimension..][..*dimension];
+                vector.iter().map(|x| Value::Float((*x).into())).collect::<Vec<_>>().into()
             }
             Self::Values(items) => items[index].clone(),
         }

@@ -38,7 +38,7 @@ pub struct Computation<'a> {
     reserved: RefCell<Vec<Reservation>>,
     /// The part of `reserved` that is not used yet.
     spare_bytes: Cell<usize>,
-    /// The allocator's balance of this thread when the operation began.
+    /// This thread's net allocation at the start of the operation.
     balance_before_bytes: isize,
 }
 
@@ -151,7 +151,7 @@ impl<'a> Computation<'a> {
             finished.fetch_add(done, Ordering::Relaxed);
         };
         let mut outcome = Ok(());
-        let mut own = || {
+        let mut main_task = || {
             run_worker(&mut |number| {
                 self.report(number as f32 / count as f32);
                 outcome = self.check();
@@ -161,9 +161,9 @@ impl<'a> Computation<'a> {
         let cores = self.context.caller().resources.cores;
         match cores.map(|cores| (cores, cores.free().min(self.threads_max.min(count).saturating_sub(1)))) {
             Some((cores, helpers @ 1..)) => {
-                drop(cores.share(helpers, &|_| run_worker(&mut |_| ()), &mut own))
+                drop(cores.share(helpers, &|_| run_worker(&mut |_| ()), &mut main_task))
             }
-            _ => own(),
+            _ => main_task(),
         }
         outcome?;
         if finished.into_inner() < count {

@@ -101,14 +101,14 @@ from_operand! {
 }
 
 macro_rules! into_operand {
-    ($($type:ty, $python:literal, $own:ident => $operand:expr;)*) => {$(
+    ($($type:ty, $python:literal, $this:ident => $operand:expr;)*) => {$(
         impl IntoOperand for $type {
             fn python_type() -> String {
                 $python.into()
             }
 
             fn into_operand(self) -> Operand {
-                let $own = self;
+                let $this = self;
                 $operand
             }
         }

@@ -17,20 +17,20 @@ const BATCH_VALUES: usize = 4096;
 /// Each column is an array, or one value for all rows.
 pub struct TableRows {
     columns: Vec<Operand>,
-    left: Range<usize>,
+    remaining: Range<usize>,
 }
 
 impl TableRows {
     pub fn new(columns: Vec<Operand>, first: usize, end: Option<usize>) -> Self {
         let count = columns.iter().filter_map(<&Array>::from_operand).map(Array::len).min().unwrap_or(0);
-        Self { columns, left: first..end.map_or(count, |end| end.min(count)) }
+        Self { columns, remaining: first..end.map_or(count, |end| end.min(count)) }
     }
 
     /// Returns the next rows, totaling about `values_max` numbers.
     pub fn take(&mut self, values_max: usize) -> ProcedureRows {
         let (mut rows, mut values) = (Vec::new(), 0);
         while values < values_max
-            && let Some(index) = self.left.next()
+            && let Some(index) = self.remaining.next()
         {
             let cell = |column: &Operand| match column {
                 Operand::Array(array) => array.value(index),
@@ -114,11 +114,11 @@ fn virtual_path(
             let mut content = Digest::default();
             content.bytes(type_name.as_bytes()).value(&Value::Map(Arc::clone(&properties)));
             content.value(&Value::Integer(start)).value(&Value::Integer(id));
-            let own_id = content.finish() as i64 | i64::MIN;
+            let virtual_id = content.finish() as i64 | i64::MIN;
             let (graph, type_name) = (Arc::clone(&uuid), Arc::clone(&type_name));
             parts.push(Arc::new(Copied::Relationship(CopiedRelationship {
                 graph,
-                id: own_id,
+                id: virtual_id,
                 start,
                 end: id,
                 type_name,

@@ -75,7 +75,7 @@ impl<'m> ArrayBuilder<'m> {
                 _ => None,
             }),
             ColumnType::String => {
-                let (offsets, bytes) = cells.concatenated(|value| match value {
+                let (offsets, bytes) = cells.concat(|value| match value {
                     Value::String(text) => Some(Cow::Borrowed(text.as_bytes())),
                     Value::Uuid(_) => Some(Cow::Owned(to_text(value).into_bytes())),
                     _ => None,
@@ -83,7 +83,7 @@ impl<'m> ArrayBuilder<'m> {
                 Ok(Arc::new(StringArray::try_new(offsets, bytes.into(), cells.nulls())?))
             }
             ColumnType::Bytes => {
-                let (offsets, bytes) = cells.concatenated(|value| {
+                let (offsets, bytes) = cells.concat(|value| {
                     if let Value::Bytes(bytes) = value { Some(Cow::Borrowed(bytes)) } else { None }
                 })?;
                 Ok(Arc::new(BinaryArray::try_new(offsets, bytes.into(), cells.nulls())?))
@@ -123,8 +123,8 @@ impl<'m> ArrayBuilder<'m> {
                 Ok(Arc::new(ListArray::try_new(wide.item_field(), lists.offsets().clone(), items, nulls)?))
             }
             (ColumnType::Map(narrow), ColumnType::Map(wide)) => {
-                let known: BTreeMap<_, _> = narrow.keys().zip(array.as_struct().columns()).collect();
-                let fields = wide.iter().map(|(key, field_type)| match known.get(key) {
+                let existing: BTreeMap<_, _> = narrow.keys().zip(array.as_struct().columns()).collect();
+                let fields = wide.iter().map(|(key, field_type)| match existing.get(key) {
                     Some(field) => self.widen(field, &narrow[key], field_type),
                     None => self.build(field_type, &vec![&Value::Null; array.len()]),
                 });
@@ -167,8 +167,8 @@ impl<'a> Cells<'a> {
     ) -> Result<Vec<T>, ConversionError> {
         let mut converted = Vec::with_capacity(self.1.len());
         for value in self.1 {
-            let own = if value.is_null() { Some(T::default()) } else { convert(value) };
-            converted.push(own.ok_or_else(|| self.mismatch(value))?);
+            let cell = if value.is_null() { Some(T::default()) } else { convert(value) };
+            converted.push(cell.ok_or_else(|| self.mismatch(value))?);
         }
         Ok(converted)
     }
@@ -196,7 +196,7 @@ impl<'a> Cells<'a> {
         Ok(Arc::new(array.with_data_type(self.0.data_type())))
     }
 
-    fn concatenated(
+    fn concat(
         self,
         convert: impl Fn(&'a Value) -> Option<Cow<'a, [u8]>>,
     ) -> Result<(OffsetBuffer<i32>, Vec<u8>), ConversionError> {

@@ -51,13 +51,13 @@ const NAMES: [(&str, ColumnType); 13] = [
 ];
 
 impl ColumnType {
-    pub fn named(written: &str) -> Result<Self, ConversionError> {
-        let upper = written.trim().to_ascii_uppercase();
+    pub fn from_name(text: &str) -> Result<Self, ConversionError> {
+        let upper = text.trim().to_ascii_uppercase();
         let (mut name, mut lists) = (upper.as_str(), 0);
         while let Some(item) = name.strip_prefix("LIST<").and_then(|rest| rest.strip_suffix('>')) {
             (name, lists) = (item, lists + 1);
         }
-        match NAMES.into_iter().find(|(known, _)| *known == name && lists < DEPTH_MAX) {
+        match NAMES.into_iter().find(|(candidate, _)| *candidate == name && lists < DEPTH_MAX) {
             Some((_, item)) => Ok((0..lists).fold(item, |item, _| Self::List(Box::new(item)))),
             None => {
                 let names = NAMES.map(|(name, _)| name).join(", ");
@@ -72,7 +72,9 @@ impl ColumnType {
         match self {
             Self::List(item) => format!("LIST<{}>", item.name()),
             Self::Map(_) => "MAP".into(),
-            _ => NAMES.iter().find(|(_, known)| known == self).map_or("NULL", |(name, _)| name).into(),
+            _ => {
+                NAMES.iter().find(|(_, candidate)| candidate == self).map_or("NULL", |(name, _)| name).into()
+            }
         }
     }
 
@@ -98,11 +100,11 @@ impl ColumnType {
             (Self::Timestamp { is_zoned: true, has_nanoseconds }, Value::DateTime(at)) => {
                 *has_nanoseconds |= at.nanoseconds % 1_000 != 0;
             }
-            (Self::List(own), Value::List(items)) => {
-                items.iter().try_for_each(|item| own.widen(item, depth + 1, keys))?;
+            (Self::List(inner), Value::List(items)) => {
+                items.iter().try_for_each(|item| inner.widen(item, depth + 1, keys))?;
             }
-            (Self::List(own), Value::Vector(vector)) => {
-                vector.coordinates().take(1).try_for_each(|item| own.widen(&item, depth + 1, keys))?;
+            (Self::List(inner), Value::Vector(vector)) => {
+                vector.coordinates().take(1).try_for_each(|item| inner.widen(&item, depth + 1, keys))?;
             }
             (Self::Map(fields), Value::Map(map)) => {
                 for (key, item) in map.iter() {
@@ -114,12 +116,12 @@ impl ColumnType {
                     field.widen(item, depth + 1, keys)?;
                 }
             }
-            (own, _) if *own == Self::outermost(value)? => {}
-            (own, _) => {
+            (inner, _) if *inner == Self::outermost(value)? => {}
+            (inner, _) => {
                 return Err(ConversionError(format!(
                     "has no single Arrow type: it contains a {} and values of type {}; convert them, for example with toString()",
                     value.type_name(),
-                    own.name()
+                    inner.name()
                 )));
             }
         }
@@ -189,5 +191,5 @@ pub fn point_fields() -> BTreeMap<Arc<str>, ColumnType> {
 }
 
 pub fn fields_of(types: &BTreeMap<Arc<str>, ColumnType>) -> Fields {
-    types.iter().map(|(name, own)| Field::new(&**name, own.data_type(), true)).collect()
+    types.iter().map(|(name, inner)| Field::new(&**name, inner.data_type(), true)).collect()
 }

@@ -43,16 +43,16 @@ fn maps(array: &StructArray) -> Decoded {
 }
 
 pub fn values(array: &dyn Array) -> Decoded {
-    let each = |convert: &dyn Fn(usize) -> Value| (0..array.len()).map(convert).collect::<Vec<_>>();
+    let map_rows = |convert: &dyn Fn(usize) -> Value| (0..array.len()).map(convert).collect::<Vec<_>>();
     let mut values = match array.data_type() {
-        DataType::Null => each(&|_| Value::Null),
+        DataType::Null => map_rows(&|_| Value::Null),
         DataType::Boolean => array.as_boolean().values().iter().map(Value::Boolean).collect(),
-        DataType::Int64 => each(&|at| Value::Integer(array.as_primitive::<Int64Type>().value(at))),
-        DataType::Float64 => each(&|at| Value::Float(array.as_primitive::<Float64Type>().value(at))),
-        DataType::LargeUtf8 => each(&|at| array.as_string::<i64>().value(at).into()),
-        DataType::LargeBinary => each(&|at| Value::Bytes(array.as_binary::<i64>().value(at).into())),
+        DataType::Int64 => map_rows(&|at| Value::Integer(array.as_primitive::<Int64Type>().value(at))),
+        DataType::Float64 => map_rows(&|at| Value::Float(array.as_primitive::<Float64Type>().value(at))),
+        DataType::LargeUtf8 => map_rows(&|at| array.as_string::<i64>().value(at).into()),
+        DataType::LargeBinary => map_rows(&|at| Value::Bytes(array.as_binary::<i64>().value(at).into())),
         DataType::Date32 => {
-            each(&|at| Value::Date(Date { days: array.as_primitive::<Date32Type>().value(at).into() }))
+            map_rows(&|at| Value::Date(Date { days: array.as_primitive::<Date32Type>().value(at).into() }))
         }
         DataType::Time64(unit) => from_ticks(array, *unit, |seconds, nanoseconds| {
             let nanoseconds = seconds.saturating_mul(SECOND_NS).saturating_add(nanoseconds.into());
@@ -65,7 +65,7 @@ pub fn values(array: &dyn Array) -> Decoded {
             Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone: Zone::Offset(0) }))
         }),
         DataType::Duration(unit) => from_ticks(array, *unit, |seconds, rest| duration(0, 0, seconds, rest)),
-        DataType::Interval(IntervalUnit::MonthDayNano) => each(&|at| {
+        DataType::Interval(IntervalUnit::MonthDayNano) => map_rows(&|at| {
             let interval = array.as_primitive::<IntervalMonthDayNanoType>().value(at);
             let (seconds, rest) = split(interval.nanoseconds, SECOND_NS);
             duration(interval.months, interval.days, seconds, rest)
@@ -73,7 +73,7 @@ pub fn values(array: &dyn Array) -> Decoded {
         DataType::LargeList(_) => {
             let lists = array.as_list::<i64>();
             let (items, offsets) = (values(lists.values())?, lists.value_offsets());
-            each(&|at| items[offsets[at] as usize..offsets[at + 1] as usize].to_vec().into())
+            map_rows(&|at| items[offsets[at] as usize..offsets[at + 1] as usize].to_vec().into())
         }
         DataType::Struct(_) => maps(array.as_struct())?,
         other => return Err(ConversionError(format!("Cypher has no type for a column of {other}"))),

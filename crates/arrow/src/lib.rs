@@ -94,7 +94,7 @@ impl ArrowEncoder {
             let missing =
                 || ConversionError(format!("a type is declared for `{name}`, which is not a column"));
             let column = &mut columns[*positions.get(name.as_str()).ok_or_else(missing)?];
-            column.column_type = ColumnType::named(type_name).map_err(|reason| column.error(reason))?;
+            column.column_type = ColumnType::from_name(type_name).map_err(|reason| column.error(reason))?;
             column.is_fixed = true;
         }
         Ok(Self { columns, ..Self::default() })

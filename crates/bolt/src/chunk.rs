@@ -70,10 +70,10 @@ impl Dechunker {
             self.assembled.clear();
         }
         loop {
-            let Some((head, rest)) = self.received.split_first_chunk::<2>() else {
+            let Some((header, rest)) = self.received.split_first_chunk::<2>() else {
                 return Ok(None);
             };
-            let length = usize::from(u16::from_be_bytes(*head));
+            let length = usize::from(u16::from_be_bytes(*header));
             if length == 0 {
                 self.received.advance(2);
                 if self.in_message {
@@ -108,13 +108,13 @@ impl Dechunker {
         }
     }
 
-    /// Frees buffers that have grown beyond `bytes_kept` in a burst.
-    pub fn shrink(&mut self, bytes_kept: usize) {
+    /// Frees buffers that have grown beyond `capacity_max` in a burst.
+    pub fn shrink(&mut self, capacity_max: usize) {
         // `capacity` does not count the part of the allocation that was consumed.
-        if self.received.is_empty() && self.received.try_reclaim(bytes_kept + 1) {
+        if self.received.is_empty() && self.received.try_reclaim(capacity_max + 1) {
             (self.received, self.read_bytes) = (BytesMut::new(), 0);
         }
-        if !self.in_message && self.assembled.capacity() > bytes_kept {
+        if !self.in_message && self.assembled.capacity() > capacity_max {
             self.assembled = Vec::new();
         }
     }
@@ -171,10 +171,10 @@ mod tests {
         out
     }
 
-    fn messages(stream: &[u8], piece: usize) -> Vec<Vec<u8>> {
+    fn messages(stream: &[u8], size: usize) -> Vec<Vec<u8>> {
         let mut dechunker = Dechunker::new();
         let mut found = Vec::new();
-        for part in stream.chunks(piece) {
+        for part in stream.chunks(size) {
             dechunker.buffer().extend_from_slice(part);
             while let Some(message) = dechunker.next_message(1 << 20).expect("message within the size limit")
             {
@@ -204,8 +204,8 @@ mod tests {
         stream.extend([0, 2, b's', b'e', 0, 4, b'c', b'o', b'n', b'd', 0, 0]);
         stream.extend(framed(&[0, 0, 0, 0]));
         let expected = [b"first".to_vec(), b"second".to_vec(), vec![0, 0, 0, 0]];
-        for cut in 1..=stream.len() {
-            assert_eq!(messages(&stream, cut), expected, "pieces of {cut} bytes");
+        for size in 1..=stream.len() {
+            assert_eq!(messages(&stream, size), expected, "reads of {size} bytes");
         }
     }
 

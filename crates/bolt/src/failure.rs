@@ -47,7 +47,7 @@ pub(crate) fn write_failure(
         encoder.string("message");
         encoder.string(&failure.message);
     }
-    let dialect = Dialect::of(version, true);
+    let dialect = Dialect::new(version, true);
     for (key, value) in failure.diagnostics.iter() {
         Encoder::new(out).string(key);
         write_value(out, value, dialect, &NoEntities, DIAGNOSTICS_DEPTH_MAX)?;

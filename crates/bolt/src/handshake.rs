@@ -78,7 +78,7 @@ pub fn confirmation(version: Version) -> [u8; 4] {
 }
 
 /// Decodes a client's choice from the manifest. Returns None if the version is not supported.
-pub fn chosen(choice: [u8; 4]) -> Option<Version> {
+pub fn decode_choice(choice: [u8; 4]) -> Option<Version> {
     let [_, _, minor, major] = choice;
     Some(Version::new(major, minor)).filter(|version| version.is_supported())
 }
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_are_searched_from_the_top_and_never_give_5_5() {
+    fn the_highest_version_in_a_range_wins_except_5_5() {
         let cases = [
             ([0, 8, 8, 5], Some((5, 8))),
             ([0, 6, 6, 5], Some((5, 6))),
@@ -158,7 +158,7 @@ mod tests {
         let (entries, _) = MANIFEST[5..21].as_chunks::<4>();
         let mut offered = Vec::new();
         for [_, range, minor, major] in entries {
-            offered.extend((0..=*range).map(|below| Version::new(*major, minor - below)));
+            offered.extend((0..=*range).map(|offset| Version::new(*major, minor - offset)));
         }
         assert_eq!(offered, SUPPORTED);
     }

@@ -15,5 +15,5 @@ pub mod state;
 mod version;
 
 pub use limits::ProtocolLimits;
-pub use server::{AnyStream, ConnectionError, PagePolicy, ServerConfig, serve_connection, serve_stream};
+pub use server::{AnyStream, ConnectionError, OriginPolicy, ServerConfig, serve_connection, serve_stream};
 pub use version::{Dialect, Version};

@@ -46,7 +46,7 @@ pub const OPEN_RESULTS_MAX: usize = 1_000;
 pub const FLUSH_BYTES: usize = 64 * 1024;
 
 /// The capacity that a connection's buffers keep after a burst.
-pub const BUFFER_BYTES_KEPT: usize = 256 * 1024;
+pub const RETAINED_BUFFER_BYTES: usize = 256 * 1024;
 
 /// The capacity each buffer retains while the connection is idle. It is not charged to any budget.
 pub const IDLE_BUFFER_BYTES: usize = 16 * 1024;

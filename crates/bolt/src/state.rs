@@ -18,7 +18,7 @@ pub enum ConnectionState {
     TxReady,
     /// An explicit transaction has open results.
     TxStreaming,
-    /// A request has failed. Requests are ignored until RESET.
+    /// A request failed. Later requests are ignored until RESET.
     Failed,
 }
 
@@ -109,9 +109,9 @@ impl RequestKind {
     }
 }
 
-/// What the server does with a request.
+/// How the server handles a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum Disposition {
     Execute,
     /// Send IGNORED.
     Ignore,
@@ -119,21 +119,21 @@ pub enum Verdict {
     Reject,
 }
 
-/// Returns what the server does with a request in a state.
-pub fn verdict(state: ConnectionState, kind: RequestKind) -> Verdict {
+/// Returns how a request is handled in a state.
+pub fn disposition(state: ConnectionState, kind: RequestKind) -> Disposition {
     use ConnectionState::*;
     use RequestKind::*;
     match (state, kind) {
-        (_, Goodbye) => Verdict::Execute,
-        (Negotiation, Hello) | (Authentication, Logon | Reset) => Verdict::Execute,
-        (Ready | Streaming | TxReady | TxStreaming | Failed, Reset) => Verdict::Execute,
-        (Ready, Run | Begin | Route | Telemetry | Logoff) => Verdict::Execute,
-        (Streaming, Pull | Discard) => Verdict::Execute,
-        (TxReady, Run | Commit | Rollback) => Verdict::Execute,
-        (TxStreaming, Run | Pull | Discard | Rollback) => Verdict::Execute,
-        (Failed, Hello) => Verdict::Reject,
-        (Failed, _) => Verdict::Ignore,
-        _ => Verdict::Reject,
+        (_, Goodbye) => Disposition::Execute,
+        (Negotiation, Hello) | (Authentication, Logon | Reset) => Disposition::Execute,
+        (Ready | Streaming | TxReady | TxStreaming | Failed, Reset) => Disposition::Execute,
+        (Ready, Run | Begin | Route | Telemetry | Logoff) => Disposition::Execute,
+        (Streaming, Pull | Discard) => Disposition::Execute,
+        (TxReady, Run | Commit | Rollback) => Disposition::Execute,
+        (TxStreaming, Run | Pull | Discard | Rollback) => Disposition::Execute,
+        (Failed, Hello) => Disposition::Reject,
+        (Failed, _) => Disposition::Ignore,
+        _ => Disposition::Reject,
     }
 }
 

@@ -63,7 +63,7 @@ impl Version {
     }
 
     /// Returns true if RUN and BEGIN responses include the resolved database name.
-    pub const fn names_home_database(self) -> bool {
+    pub const fn reports_home_database(self) -> bool {
         self.is_at_least(5, 8)
     }
 
@@ -94,7 +94,7 @@ pub struct Dialect {
 
 impl Dialect {
     /// Returns the dialect of a version. `utc_patch` matters only in 4.4.
-    pub fn of(version: Version, utc_patch: bool) -> Self {
+    pub fn new(version: Version, utc_patch: bool) -> Self {
         Self {
             element_ids: version.has_element_ids(),
             utc_datetimes: version.is_at_least(5, 0) || utc_patch,

@@ -53,8 +53,8 @@ fn every_response_is_counted_once() {
                 && report.rows <= 2 * (report.operations + (connections * depth) as u64),
             "every result has two rows: {report:?}"
         );
-        let (least, maximum) = (report.latency.p50_us, report.latency.max_us);
-        assert!(least <= maximum && maximum <= 1_000_000, "implausible latencies: {report:?}");
+        let (min, maximum) = (report.latency.p50_us, report.latency.max_us);
+        assert!(min <= maximum && maximum <= 1_000_000, "implausible latencies: {report:?}");
         let in_flight = report.per_s * report.latency.mean_us / 1e6;
         assert!(
             in_flight <= 1.1 * (connections * depth) as f64,
@@ -96,8 +96,8 @@ fn invalid_workloads_get_descriptive_errors() {
     let unused_socket = TcpSocket::new_v4().expect("a socket");
     unused_socket.bind(([127, 0, 0, 1], 0).into()).expect("bind a port");
     let address = unused_socket.local_addr().expect("get the local address");
-    let gone = spec(&format!(r#"{{"addresses": ["{address}"], "statement": "x", "duration_ms": 1}}"#));
-    assert!(matches!(run(&gone, &Plain), Err(LoadError::Connect { .. })), "nothing is listening");
+    let unreachable = spec(&format!(r#"{{"addresses": ["{address}"], "statement": "x", "duration_ms": 1}}"#));
+    assert!(matches!(run(&unreachable, &Plain), Err(LoadError::Connect { .. })), "nothing is listening");
     for (change, names) in [
         (r#""depth": 0"#, "depth"),
         (r#""connections": 1000000"#, "connections"),

@@ -5,7 +5,7 @@
 
 use samyama_api::{codes, gql};
 
-/// The kind of an error, for code that must react to it.
+/// The error category, for programmatic handling.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
     /// An error in the query or its data, for example a TypeError or an ArgumentError.
@@ -17,12 +17,12 @@ pub enum ErrorKind {
     Cancelled,
     /// The statement exhausted its time budget on the writer. The caller rolls it back and reruns it
     /// elsewhere; clients never see this error.
-    BudgetSpent,
+    BudgetExceeded,
     /// The plan is corrupt or incompatible with this executor. This is a bug.
     Internal,
 }
 
-/// An error with everything that a client receives.
+/// A client-facing error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct ExecError {
@@ -89,7 +89,7 @@ impl ExecError {
     }
 
     /// A statement on a composite database passes a node, relationship or path to another graph.
-    pub fn import_of_entity(name: &str, graph: &str) -> Self {
+    pub fn entity_import(name: &str, graph: &str) -> Self {
         let message = format!(
             "Importing entity values to a graph with a USE clause is not supported. Attempted to import \
              {name} to {graph}. Import a property that both graphs share."
@@ -111,7 +111,7 @@ impl ExecError {
     }
 
     /// The id passed to `graph.byElementId` does not belong to any constituent graph.
-    pub fn no_graph_of(element_id: &str) -> Self {
+    pub fn unknown_element_id(element_id: &str) -> Self {
         let message = format!(
             "No database is corresponding to `graph.byElementId({element_id})`. Verify that the elementId is correct."
         );
@@ -120,7 +120,7 @@ impl ExecError {
     }
 
     /// A statement on a composite database names a database that has no alias there.
-    pub fn no_constituent(name: &str, composite: &str) -> Self {
+    pub fn not_a_constituent(name: &str, composite: &str) -> Self {
         let message = format!(
             "When connected to a composite database, access is allowed only to its constituents. Attempted to access \
              '{name}' while connected to '{composite}'. Create an alias for it: CREATE ALIAS {composite}.x FOR DATABASE \
@@ -130,7 +130,7 @@ impl ExecError {
     }
 
     /// A transaction on a composite database writes to a second graph.
-    pub fn second_write(attempt: &str, current: &str) -> Self {
+    pub fn multi_graph_write(attempt: &str, current: &str) -> Self {
         let message = format!(
             "Writing to more than one database per transaction is not allowed. Attempted write to \
              {attempt}, currently writing to {current}. Write to {attempt} in a separate transaction."
@@ -139,7 +139,7 @@ impl ExecError {
     }
 
     /// A composite transaction writes to a graph after reading too much of it.
-    pub fn too_much_read(graph: &str) -> Self {
+    pub fn replay_too_large(graph: &str) -> Self {
         Self::memory_limit(format!(
             "The transaction read too much data in {graph} before its first write there. Write first, or \
              read in a separate transaction."
@@ -147,27 +147,27 @@ impl ExecError {
     }
 
     /// The feature requires a composite database.
-    pub fn only_on_composite(what: &str) -> Self {
+    pub fn requires_composite(what: &str) -> Self {
         let message = format!("{what} is only supported on composite databases.");
         Self::query("SemanticError", "", codes::SEMANTIC_ERROR, gql::GRAPH_FUNCTION_NEEDS_COMPOSITE, message)
     }
 
     /// A statement accessed the graph of a composite database, which has none.
-    pub fn no_graph_here() -> Self {
+    pub fn no_graph_selected() -> Self {
         let message = "Graph access operations are not supported on composite databases. Select a graph with USE \
              first.";
         let code = codes::UNSUPPORTED_OPERATION_ERROR;
         Self::query("SemanticError", "", code, gql::GRAPH_ACCESS_ON_COMPOSITE, message)
     }
 
-    /// The query used the properties or labels of an entity that this transaction has deleted.
+    /// The query read the properties or labels of an entity deleted in this transaction.
     pub fn deleted_entity(kind: &str, id: u64) -> Self {
         let message = format!("{kind} with id {id} has been deleted in this transaction");
         let code = codes::ENTITY_NOT_FOUND;
         Self::query("EntityNotFound", "DeletedEntityAccess", code, gql::ENTITY_DELETED, message)
     }
 
-    /// The query used an entity of the schema graph like a stored one.
+    /// The query treated a virtual schema entity as a stored one.
     pub(crate) fn virtual_entity() -> Self {
         let message = "The entities of the schema graph are virtual. Return them, or read them with apoc.any.property().";
         Self::query("EntityNotFound", "", codes::ENTITY_NOT_FOUND, gql::ENTITY_DELETED, message)
@@ -256,7 +256,7 @@ impl ExecError {
     }
 
     /// Graph growth was rejected because the process is low on memory.
-    pub fn graph_may_not_grow(bytes_max: u64, bytes: usize) -> Self {
+    pub fn growth_rejected(bytes_max: u64, bytes: usize) -> Self {
         let used = match bytes >> 20 {
             0 => "is in use".into(),
             mebibytes => format!("would be in use after allocating another {mebibytes} MiB"),
@@ -327,9 +327,9 @@ impl ExecError {
         }
     }
 
-    pub fn budget_spent() -> Self {
+    pub fn budget_exceeded() -> Self {
         ExecError {
-            kind: ErrorKind::BudgetSpent,
+            kind: ErrorKind::BudgetExceeded,
             code: codes::EXECUTION_FAILED,
             gql_status: gql::UNEXPECTED_ERROR,
             error_type: "BudgetSpent",

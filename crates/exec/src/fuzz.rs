@@ -5,7 +5,7 @@ use samyama_graph::Value;
 use crate::expression::Memory;
 use crate::expression::functions::temporal::{pattern, zone};
 use crate::expression::functions::{json, parse_temporal, to_text};
-use crate::expression::pattern::{Matching, compile};
+use crate::expression::pattern::{MatchMode, compile};
 use crate::expression::pattern_subject::Subject;
 use crate::operators::csv;
 
@@ -13,7 +13,7 @@ use crate::operators::csv;
 pub fn regular_expression(text: &str) {
     let (pattern, subject) = text.split_once('\n').unwrap_or((text, ""));
     if let Ok(subject) = Subject::new(subject, pattern, &Memory::new(usize::MAX))
-        && let Ok(compiled) = compile(pattern, Matching::Whole, subject.ending)
+        && let Ok(compiled) = compile(pattern, MatchMode::Whole, subject.ending)
     {
         compiled.regex.is_match(&subject.bytes);
     }

@@ -1,9 +1,9 @@
 //! The plan format and the executor: runs a plan on a graph and returns rows and, for a write, effects.
 //!
 //! A [`Plan`] is decoded from the planner's MessagePack document and validated once. An [`Execution`] runs it
-//! on a view (reads) or on a draft (writes); the caller fetches the rows batch by batch. The executor does
-//! what the plan says: it never decides what a query means, and it does not optimize. For the same plan,
-//! graph, parameters and [`ClockAndSeed`] (clock and random seed) the result is always the same.
+//! on a view (reads) or on a draft (writes); the caller fetches the rows batch by batch. The executor does no
+//! semantic analysis or optimization. For the same plan, graph, parameters and [`ClockAndSeed`] (clock and
+//! random seed) the result is always the same.
 //!
 //! There are two runtimes. `operators` runs any plan row by row, and `columns` runs large reads in chunks.
 //! `interface` has what the caller provides, including the interface of a [`procedure`].
@@ -44,11 +44,11 @@ pub use interface::security::{Authorization, ExternalUser, SecurityContext};
 pub use interface::waits::{CompletedWaits, Downloads};
 pub use interface::{Access, Caller, CancelFlag, ClockAndSeed, Counters, Limits, WaitLimits};
 pub use operators::csv::Reader as CsvReader;
-pub use operators::schema::{analyzer_named, names as schema_names};
+pub use operators::schema::{find_analyzer, names as schema_names};
 pub use operators::writes::builds::recheck_index_memory;
 pub use operators::writes::effects::make_storable;
 pub use parameters::Parameters;
-pub use plan::{Batched, NameKind, NamePiece, Notification, OnError, Plan, PlanKind, PlanMode};
+pub use plan::{Batched, NameKind, Notification, OnError, Plan, PlanKind, PlanMode, TextPart};
 pub use reads::{
     ChangeSet, Conflict, Entity, Footprint, GraphChange, IdBitmap, IsolationLevel, Lookup, Read, ReadKind,
     ReadSet, Side, Validator,

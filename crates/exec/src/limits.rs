@@ -22,22 +22,22 @@ pub const CSV_RECORD_BYTES_MAX: usize = 16 << 20;
 /// Maximum size of a compiled regular expression in bytes.
 pub const REGEX_BYTES_MAX: usize = 10 << 20;
 /// A statement on a serving thread moves to the pool if a compiled regular expression exceeds this size.
-pub const QUICK_REGEX_BYTES_MAX: usize = 128 << 10;
+pub const INLINE_REGEX_BYTES_MAX: usize = 128 << 10;
 /// Time limits are checked before every operation on a string longer than this.
-pub const QUICK_OPERAND_LENGTH_MAX: usize = 4 << 10;
+pub const INLINE_OPERAND_LENGTH_MAX: usize = 4 << 10;
 /// A statement on a serving thread moves to the pool before processing a value with more parts than this.
-pub(crate) const QUICK_OPERAND_PARTS_MAX: usize = 32 << 10;
+pub(crate) const INLINE_OPERAND_PARTS_MAX: usize = 32 << 10;
 /// Likewise before building operators for a plan document larger than this.
-pub(crate) const QUICK_PLAN_BYTES_MAX: usize = 128 << 10;
+pub(crate) const INLINE_PLAN_BYTES_MAX: usize = 128 << 10;
 /// Likewise before applying an effect to stored values larger than this.
-pub(crate) const QUICK_EFFECT_BYTES_MAX: u64 = 1 << 20;
+pub(crate) const INLINE_EFFECT_BYTES_MAX: u64 = 1 << 20;
 /// Maximum length of a regular expression in bytes. Compilation is not interruptible.
 pub const REGEX_TEXT_BYTES_MAX: usize = 256 << 10;
 /// Maximum worst-case cost of one search with a regular expression, in steps of about 10 ns. Searches are not
 /// interruptible.
 pub const REGEX_STEPS_MAX: usize = 2_000_000_000;
 /// A statement on a serving thread moves to the pool if that cost exceeds this.
-pub const QUICK_REGEX_STEPS_MAX: usize = 500_000;
+pub const INLINE_REGEX_STEPS_MAX: usize = 500_000;
 /// Maximum number of sets of Unicode characters in a regular expression. Folding the case of one takes up to 10 ms.
 pub const REGEX_UNICODE_SETS_MAX: usize = 64;
 
@@ -52,7 +52,7 @@ pub const NAME_BYTES_MAX: usize = 16_383;
 /// interruptible.
 pub const EDIT_DISTANCE_STEPS_MAX: usize = 100_000_000;
 /// A statement on a serving thread moves to the pool if that product exceeds this.
-pub const QUICK_EDIT_DISTANCE_STEPS_MAX: usize = 10_000;
+pub const INLINE_EDIT_DISTANCE_STEPS_MAX: usize = 10_000;
 
 /// The default of `limits.read_set_entries_max`.
 pub const READ_SET_ENTRIES_DEFAULT: usize = 400_000;

@@ -137,7 +137,7 @@ impl ProcedureContext for CallContext<'_, '_> {
 
     fn create_node(&mut self, labels: &[Arc<str>], properties: &Map) -> Result<NodeId, ExecError> {
         let context = self.writable()?;
-        create::create_node(labels, create::storable(properties, context)?, context)
+        create::create_node(labels, create::to_storable(properties, context)?, context)
     }
 
     fn create_relationship(
@@ -148,23 +148,29 @@ impl ProcedureContext for CallContext<'_, '_> {
         properties: &Map,
     ) -> Result<RelationshipId, ExecError> {
         let context = self.writable()?;
-        create::create_relationship((start, end), type_name, create::storable(properties, context)?, context)
+        create::create_relationship(
+            (start, end),
+            type_name,
+            create::to_storable(properties, context)?,
+            context,
+        )
     }
 
     fn set_properties(&mut self, entity: &Value, properties: &Map) -> Result<(), ExecError> {
         let context = self.writable()?;
-        set::entity_in(entity.clone(), context)?
+        set::to_entity(entity.clone(), context)?
             .map_or(Ok(()), |entity| set::set_all(entity, properties, false, context))
     }
 
     fn add_labels(&mut self, node: NodeId, labels: &[Arc<str>]) -> Result<(), ExecError> {
         let context = self.writable()?;
-        set::entity_in(Value::Node(node), context)?;
+        set::to_entity(Value::Node(node), context)?;
         set::add_labels(node, labels, context)
     }
 
-    fn add_metadata(&mut self, more: &Map) {
-        more.iter()
+    fn add_metadata(&mut self, extra: &Map) {
+        extra
+            .iter()
             .for_each(|(key, value)| self.context.statement.metadata.insert(Arc::clone(key), value.clone()));
     }
 
@@ -195,7 +201,7 @@ impl ProcedureContext for CallContext<'_, '_> {
         let compiler = resources.compiler.as_ref().ok_or_else(|| self.failed("no compiler is available"))?;
         let compile = || compiler.compile(&self.declaration.name, text, parameters, &self.wait_limits());
         let query =
-            if self.context.may_run_again() { waits.plan(text, parameters, compile) } else { compile() }?;
+            if self.context.is_retryable() { waits.plan(text, parameters, compile) } else { compile() }?;
         security.check_unless(&query.plan, |requirement| {
             self.declaration.is_built_in_query
                 && matches!(requirement.action, Action::Execute | Action::ExecuteFunction)

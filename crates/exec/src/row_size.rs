@@ -7,7 +7,7 @@ use samyama_graph::{Graph, Value};
 
 use crate::ExecError;
 use crate::expression::{Context, value_bytes};
-use crate::limits::QUICK_OPERAND_PARTS_MAX;
+use crate::limits::INLINE_OPERAND_PARTS_MAX;
 
 /// A row of at most this size has too few entities to be worth the lookups, unless they have to be unpacked.
 const SMALL_ROW_BYTES: usize = 4 * size_of::<Value>();
@@ -36,7 +36,7 @@ pub(crate) fn row_bytes<'v>(
     if bytes <= SMALL_ROW_BYTES && row.clone().all(is_cheap) {
         return Ok(bytes);
     }
-    context.move_to_pool_if(|| bytes > QUICK_OPERAND_PARTS_MAX * size_of::<Value>())?;
+    context.move_to_pool_if(|| bytes > INLINE_OPERAND_PARTS_MAX * size_of::<Value>())?;
     match entity_bytes(row, context.graph(), context.limits.memory_bytes_max) {
         ..=UNTRACKED_ENTITY_BYTES => Ok(bytes),
         entities => context.memory.ensure(entities).map(|()| bytes + entities),

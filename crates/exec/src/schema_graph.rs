@@ -1,12 +1,12 @@
 //! Shows the schema as a graph: one node for each label that is in use, and one relationship for each
 //! combination of start label, relationship type and end label.
 //!
-//! It is computed from the counts that the store keeps. These counts only say that some relationships of a
+//! It is computed from the counts that the store keeps. These counts only show that some relationships of a
 //! type start at a label and that some end at another; they do not prove that one relationship does both.
 //! Neo4j's `db.schema.visualization` has the same limitation.
 //!
 //! The nodes and relationships are not stored in any graph. Their ids encode what they represent
-//! ([`NodeId::of_label`], [`RelationshipId::of_pattern`]).
+//! ([`NodeId::for_label`], [`RelationshipId::for_pattern`]).
 
 use std::sync::Arc;
 
@@ -32,19 +32,19 @@ pub fn parts(context: &dyn ProcedureContext) -> Result<(Value, Value), ExecError
     let mut relationships = Vec::new();
     for type_id in (0..types).map(|id| TypeId(id as u16)) {
         context.check()?;
-        let with = |direction| {
+        let labels_for = |direction| {
             let count = move |label: &&LabelId| graph.pattern_count(**label, direction, Some(type_id)) > 0;
             labels.iter().filter(count)
         };
-        let ends: Vec<_> = with(Direction::Incoming).copied().collect();
-        for start in with(Direction::Outgoing) {
+        let ends: Vec<_> = labels_for(Direction::Incoming).copied().collect();
+        for start in labels_for(Direction::Outgoing) {
             context.check()?;
             for end in &ends {
-                relationships.push(Value::Relationship(RelationshipId::of_pattern(*start, type_id, *end)));
+                relationships.push(Value::Relationship(RelationshipId::for_pattern(*start, type_id, *end)));
             }
         }
     }
-    let nodes: Vec<_> = labels.iter().map(|label| Value::Node(NodeId::of_label(*label))).collect();
+    let nodes: Vec<_> = labels.iter().map(|label| Value::Node(NodeId::for_label(*label))).collect();
     Ok((nodes.into(), relationships.into()))
 }
 

@@ -80,8 +80,8 @@ pub(crate) fn has_more_parts(value: &Value, mut parts_max: usize) -> bool {
 fn visit(value: &Value, levels: usize, parts_left: &mut usize) -> Result<(), ExecError> {
     let mut enter = |parts: usize| {
         if levels == 0 {
-            let what = format!("A list or map nests more than {VALUE_DEPTH_MAX} levels deep.");
-            return Err(ExecError::too_deep(what));
+            let message = format!("A list or map nests more than {VALUE_DEPTH_MAX} levels deep.");
+            return Err(ExecError::too_deep(message));
         }
         count(parts, parts_left)
     };

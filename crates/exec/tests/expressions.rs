@@ -17,7 +17,7 @@ fn truth(value: Option<bool>) -> E {
     value.map_or_else(null, literal)
 }
 
-fn shown(value: Option<bool>) -> String {
+fn format_truth(value: Option<bool>) -> String {
     value.map_or("null".to_owned(), |b| b.to_string())
 }
 
@@ -25,15 +25,23 @@ fn shown(value: Option<bool>) -> String {
 fn logic_is_three_valued() {
     let all = [Some(true), Some(false), None];
     for a in all {
-        assert_eq!(text(&unary(U::Not, truth(a))), shown(a.map(|a| !a)));
+        assert_eq!(text(&unary(U::Not, truth(a))), format_truth(a.map(|a| !a)));
         for b in all {
             let and =
                 if a == Some(false) || b == Some(false) { Some(false) } else { a.and(b).and(Some(true)) };
             let or = if a == Some(true) || b == Some(true) { Some(true) } else { a.and(b).and(Some(false)) };
-            assert_eq!(text(&E::And { operands: vec![truth(a), truth(b)] }), shown(and), "{a:?} AND {b:?}");
-            assert_eq!(text(&E::Or { operands: vec![truth(a), truth(b)] }), shown(or), "{a:?} OR {b:?}");
+            assert_eq!(
+                text(&E::And { operands: vec![truth(a), truth(b)] }),
+                format_truth(and),
+                "{a:?} AND {b:?}"
+            );
+            assert_eq!(
+                text(&E::Or { operands: vec![truth(a), truth(b)] }),
+                format_truth(or),
+                "{a:?} OR {b:?}"
+            );
             let xor = a.zip(b).map(|(a, b)| a != b);
-            assert_eq!(text(&binary(truth(a), B::Xor, truth(b))), shown(xor), "{a:?} XOR {b:?}");
+            assert_eq!(text(&binary(truth(a), B::Xor, truth(b))), format_truth(xor), "{a:?} XOR {b:?}");
         }
     }
     golden([
@@ -147,11 +155,11 @@ fn indexing_and_slices() {
 #[test]
 fn iteration() {
     let items = || list([literal(1), null(), literal(3)]);
-    let over = |kind, items: E, least: i64| E::Quantifier {
+    let quantify = |kind, items: E, min: i64| E::Quantifier {
         kind,
         slot: 5,
         list: Box::new(items),
-        predicate: Box::new(compare(slot(5), C::GreaterOrEqual, literal(least))),
+        predicate: Box::new(compare(slot(5), C::GreaterOrEqual, literal(min))),
     };
     let comprehension = E::ListComprehension {
         slot: 5,
@@ -169,21 +177,21 @@ fn iteration() {
     golden([
         (comprehension, "[2, 6]"),
         (sum, "13"),
-        (over(Q::All, items(), 2), "false"),
-        (over(Q::All, items(), 1), "null"),
-        (over(Q::Any, items(), 3), "true"),
-        (over(Q::Any, items(), 4), "null"),
-        (over(Q::None, items(), 4), "null"),
-        (over(Q::None, items(), 3), "false"),
-        (over(Q::Single, items(), 1), "false"),
-        (over(Q::Single, list([literal(1)]), 1), "true"),
-        (over(Q::All, list([]), 1), "true"),
-        (over(Q::None, list([]), 1), "true"),
-        (over(Q::Any, list([]), 1), "false"),
-        (over(Q::Single, list([]), 1), "false"),
-        (over(Q::Any, null(), 1), "null"),
+        (quantify(Q::All, items(), 2), "false"),
+        (quantify(Q::All, items(), 1), "null"),
+        (quantify(Q::Any, items(), 3), "true"),
+        (quantify(Q::Any, items(), 4), "null"),
+        (quantify(Q::None, items(), 4), "null"),
+        (quantify(Q::None, items(), 3), "false"),
+        (quantify(Q::Single, items(), 1), "false"),
+        (quantify(Q::Single, list([literal(1)]), 1), "true"),
+        (quantify(Q::All, list([]), 1), "true"),
+        (quantify(Q::None, list([]), 1), "true"),
+        (quantify(Q::Any, list([]), 1), "false"),
+        (quantify(Q::Single, list([]), 1), "false"),
+        (quantify(Q::Any, null(), 1), "null"),
         // A scalar is treated as a singleton list.
-        (over(Q::Any, literal(1), 1), "true"),
+        (quantify(Q::Any, literal(1), 1), "true"),
     ]);
 }
 
@@ -261,18 +269,18 @@ fn expressions_see_draft_changes() {
         matches!(evaluate_in(&call("type", [slot(2)]), &mut context).unwrap(), Value::String(t) if &*t == "T")
     );
     assert!(matches!(evaluate_in(&call("id", [slot(0)]), &mut context).unwrap(), Value::Integer(0)));
-    for gone in [
+    for deleted in [
         property(slot(0), "k"),
         property(slot(0), "unknown"),
         property(slot(2), "k"),
         call("labels", [slot(0)]),
         call("keys", [slot(2)]),
     ] {
-        let error = evaluate_in(&gone, &mut context).unwrap_err();
+        let error = evaluate_in(&deleted, &mut context).unwrap_err();
         assert_eq!(
             (error.error_type, error.detail),
             ("EntityNotFound", "DeletedEntityAccess"),
-            "of {gone:?}"
+            "of {deleted:?}"
         );
     }
 }
@@ -374,9 +382,9 @@ fn subplans_are_run_by_number() {
     .unwrap();
     context.subplans.push(Some(Box::new(FixedResult(0))));
     let mut row = [Value::Integer(9)];
-    for turn in ["[9, 1]", "[9, 2]"] {
+    for expected in ["[9, 1]", "[9, 2]"] {
         let value = compiled.evaluate(&mut row, &mut context).unwrap();
-        assert_eq!(samyama_exec::expression::functions::to_text(&value), turn);
+        assert_eq!(samyama_exec::expression::functions::to_text(&value), expected);
     }
 }
 

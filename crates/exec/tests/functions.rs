@@ -199,7 +199,7 @@ fn edge_case_values() -> Vec<E> {
 /// Calls every function with arguments of every type; none may panic. Every function returns null for null
 /// arguments, except those that handle null themselves.
 #[test]
-fn every_function_survives_every_type() {
+fn no_function_panics_on_any_type() {
     let values = edge_case_values();
     let (view, parameters) = (graph(), Parameters::default());
     let mut context = context(Access::Read(&view), &parameters);
@@ -213,10 +213,10 @@ fn every_function_survives_every_type() {
                     let _ = evaluate_in(&call(name, arguments), &mut context);
                 }
             }
-            let sees_null =
+            let handles_null =
                 matches!(name, "exists" | "range" | "valuetype" | "nullif" | "apoc.util.validatepredicate");
             // APOC functions have their own null handling.
-            if count > 0 && !sees_null && !name.starts_with("apoc.") {
+            if count > 0 && !handles_null && !name.starts_with("apoc.") {
                 // As in Neo4j.
                 let rejects_null = name.ends_with(".truncate") || name.starts_with("datetime.fromepoch");
                 let expected = if rejects_null { "TypeError: InvalidArgumentValue" } else { "null" };
@@ -228,7 +228,7 @@ fn every_function_survives_every_type() {
 
 /// Evaluates every operator, index access and slice with operands of every type; none may panic.
 #[test]
-fn every_operator_survives_every_type() {
+fn no_operator_panics_on_any_type() {
     let values = edge_case_values();
     let (view, parameters) = (graph(), Parameters::default());
     let mut context = context(Access::Read(&view), &parameters);

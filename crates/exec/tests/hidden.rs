@@ -93,13 +93,13 @@ fn rights() -> Arc<Rights> {
 }
 
 /// Returns the graph with the hidden data removed.
-fn without_hidden_data(whole: &Draft) -> View {
-    let mut left = whole.clone();
-    apply(&mut left, [1, 2, 3].map(|id| Effect::DeleteRelationship { id: RelationshipId(id) }));
-    apply(&mut left, [Effect::DeleteNode { id: NodeId(2) }]);
-    let pay = [0, 1, 3].map(NodeId);
-    apply(&mut left, pay.map(|id| Effect::SetNodeProperty { id, key: SALARY, value: Value::Null }));
-    left.freeze()
+fn without_hidden_data(full: &Draft) -> View {
+    let mut pruned = full.clone();
+    apply(&mut pruned, [1, 2, 3].map(|id| Effect::DeleteRelationship { id: RelationshipId(id) }));
+    apply(&mut pruned, [Effect::DeleteNode { id: NodeId(2) }]);
+    let employees = [0, 1, 3].map(NodeId);
+    apply(&mut pruned, employees.map(|id| Effect::SetNodeProperty { id, key: SALARY, value: Value::Null }));
+    pruned.freeze()
 }
 
 /// Returns each query with its plan.
@@ -153,19 +153,19 @@ fn run(plan: &Plan, access: Access<'_>) -> Result<Vec<String>, ExecError> {
 fn restricted_results_match_a_graph_without_hidden_data() {
     let mut draft = graph();
     let rights = rights();
-    let (whole, left) = (draft.view(), without_hidden_data(&draft));
-    let seen = whole.restricted_to(&rights);
+    let (full, pruned) = (draft.view(), without_hidden_data(&draft));
+    let seen = full.restricted_to(&rights);
     let mut same = BTreeSet::new();
     for (text, plan) in queries() {
         if text.contains("CREATE") || text.contains(" SET ") || text.contains("DELETE") {
             continue;
         }
-        let of = |view: &View| run(&plan, Access::Read(view)).expect(text);
-        assert_eq!(of(&seen), of(&left), "{text}");
-        draft.act_for(Some(&rights));
-        assert_eq!(run(&plan, Access::Write(&mut draft)).expect(text), of(&left), "{text}, in a write");
-        draft.act_for(None);
-        if of(&seen) == of(&whole) {
+        let run_on = |view: &View| run(&plan, Access::Read(view)).expect(text);
+        assert_eq!(run_on(&seen), run_on(&pruned), "{text}");
+        draft.set_actor(Some(&rights));
+        assert_eq!(run(&plan, Access::Write(&mut draft)).expect(text), run_on(&pruned), "{text}, in a write");
+        draft.set_actor(None);
+        if run_on(&seen) == run_on(&full) {
             same.insert(text);
         }
     }
@@ -184,7 +184,7 @@ fn writes_obey_privileges_and_errors_leak_nothing() {
         .map(|(text, plan)| {
             let mut draft = graph();
             let rights = rights();
-            draft.act_for(Some(&rights));
+            draft.set_actor(Some(&rights));
             let response = match run(&plan, Access::Write(&mut draft)) {
                 Ok(rows) if rows.is_empty() => "no rows".into(),
                 Ok(rows) => rows.join("; "),
@@ -218,7 +218,7 @@ fn a_constraint_violation_does_not_reveal_the_hidden_node() {
     let (_, plan) =
         queries().into_iter().find(|(text, _)| text.contains("'Eve'}) RETURN")).expect("the entity exists");
     assert_eq!(run(&plan, Access::Write(&mut draft)).expect("a read"), ["2"]);
-    draft.act_for(Some(&rights));
+    draft.set_actor(Some(&rights));
     assert_eq!(run(&plan, Access::Write(&mut draft)).expect("a read"), [] as [&str; 0]);
     let (_, create) = queries()
         .into_iter()

@@ -2,7 +2,7 @@
 //! completely, and corrupt input is rejected with a descriptive error.
 
 use samyama_exec::plan::{Expression, Operator};
-use samyama_exec::{NamePiece, Plan, PlanKind, PlanMode};
+use samyama_exec::{Plan, PlanKind, PlanMode, TextPart};
 use samyama_graph::Value;
 
 fn every_kind() -> Vec<u8> {
@@ -27,7 +27,7 @@ fn every_kind_is_read() {
     assert_eq!(plan.mode(), PlanMode::Explain);
     assert_eq!(plan.slots(), 4);
     assert!(!plan.cacheable());
-    assert_eq!(plan.columns()[0][1], NamePiece::Literal(0));
+    assert_eq!(plan.columns()[0][1], TextPart::Literal(0));
     assert_eq!(plan.columns()[1], vec![]);
     assert_eq!(&*plan.parameters()[0], "name");
     assert_eq!(plan.notifications()[0].offset, 3);
@@ -94,7 +94,7 @@ fn a_read_only_plan_may_not_write() {
 }
 
 #[test]
-fn no_prefix_and_no_flipped_byte_panics() {
+fn truncated_or_corrupt_plans_do_not_panic() {
     let bytes = every_kind();
     for end in (0..bytes.len()).step_by(5) {
         assert!(Plan::decode(&bytes[..end]).is_err(), "a plan truncated at byte {end} was accepted");

@@ -76,21 +76,21 @@ proptest! {
 
     #[test]
     fn comparisons_are_consistent(a in value(), b in value()) {
-        let send_query = |left: &Value, operator: C, right: &Value| text(&compare(constant(left), operator, constant(right)));
-        prop_assert_eq!(send_query(&a, C::Less, &b), send_query(&b, C::Greater, &a));
-        prop_assert_eq!(send_query(&a, C::LessOrEqual, &b), send_query(&b, C::GreaterOrEqual, &a));
-        if send_query(&a, C::Less, &b) == "true" {
-            prop_assert_eq!(send_query(&a, C::LessOrEqual, &b), "true");
-            prop_assert_eq!(send_query(&a, C::GreaterOrEqual, &b), "false");
+        let evaluate_comparison = |left: &Value, operator: C, right: &Value| text(&compare(constant(left), operator, constant(right)));
+        prop_assert_eq!(evaluate_comparison(&a, C::Less, &b), evaluate_comparison(&b, C::Greater, &a));
+        prop_assert_eq!(evaluate_comparison(&a, C::LessOrEqual, &b), evaluate_comparison(&b, C::GreaterOrEqual, &a));
+        if evaluate_comparison(&a, C::Less, &b) == "true" {
+            prop_assert_eq!(evaluate_comparison(&a, C::LessOrEqual, &b), "true");
+            prop_assert_eq!(evaluate_comparison(&a, C::GreaterOrEqual, &b), "false");
         }
-        let (equal, different) = (send_query(&a, C::Equal, &b), send_query(&a, C::NotEqual, &b));
+        let (equal, different) = (evaluate_comparison(&a, C::Equal, &b), evaluate_comparison(&a, C::NotEqual, &b));
         prop_assert!(matches!((&*equal, &*different), ("true", "false") | ("false", "true") | ("null", "null")));
     }
 
     /// The result of IN follows from comparing the value with each element: true if one is equal, else null
     /// if a comparison gives null, else false.
     #[test]
-    fn a_predicate_holds_fails_or_is_null(a in value(), items in prop::collection::vec(value(), 0..4)) {
+    fn in_follows_three_valued_logic(a in value(), items in prop::collection::vec(value(), 0..4)) {
         let found = text(&binary(constant(&a), B::In, constant(&Value::from(items.clone()))));
         let results: Vec<_> = items.iter().map(|item| equals(&a, item)).collect();
         let expected = if results.contains(&Some(true)) {
@@ -117,16 +117,16 @@ proptest! {
     fn durations_round_trip_through_strings(months in any::<i32>(), days in any::<i32>(), seconds in any::<i32>(), ns in 0..1_000_000_000_i32) {
         let duration = Duration { months: months.into(), days: days.into(), seconds: seconds.into(), nanoseconds: ns };
         let original = Value::Duration(Arc::new(duration));
-        let again = evaluate(&call("duration", [call("tostring", [constant(&original)])])).unwrap();
-        prop_assert!(equivalent(&original, &again), "{duration:?}");
+        let parsed = evaluate(&call("duration", [call("tostring", [constant(&original)])])).unwrap();
+        prop_assert!(equivalent(&original, &parsed), "{duration:?}");
     }
 
     /// Dates round-trip through strings, and `a + between(a, b) = b`.
     #[test]
     fn dates_round_trip_through_strings_and_differences(a in -400_000_000_i64..400_000_000, b in -400_000_000_i64..400_000_000) {
         let date = |days| Value::Date(samyama_graph::Date { days });
-        let again = evaluate(&call("date", [call("tostring", [constant(&date(a))])])).unwrap();
-        prop_assert!(equivalent(&date(a), &again));
+        let parsed = evaluate(&call("date", [call("tostring", [constant(&date(a))])])).unwrap();
+        prop_assert!(equivalent(&date(a), &parsed));
         let between = call("duration.between", [constant(&date(a)), constant(&date(b))]);
         let moved = evaluate(&binary(constant(&date(a)), B::Add, between)).unwrap();
         prop_assert!(equivalent(&date(b), &moved), "{} to {}", a, b);

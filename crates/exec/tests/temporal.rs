@@ -4,7 +4,7 @@ use samyama_exec::plan::{BinaryOperator as B, Expression as E};
 
 use crate::common::*;
 
-fn of(name: &str, text: &str) -> E {
+fn parse(name: &str, text: &str) -> E {
     call(name, [literal(text)])
 }
 
@@ -52,7 +52,7 @@ fn parsing_and_formatting() {
         ("duration", "P2012-02-02T14:37:21.545", "P2012Y2M2DT14H37M21.545S"),
         ("duration", "PT0S", "PT0S"),
     ] {
-        assert_eq!(text_of(&of(name, text)), expected, "{name}('{text}')");
+        assert_eq!(text_of(&parse(name, text)), expected, "{name}('{text}')");
     }
 }
 
@@ -87,7 +87,7 @@ fn invalid_values_are_rejected() {
         ("duration", "P1.12345678901234567éD", PARSE_ERROR),
         ("duration", "P2012-13-02T14:37:21", OUT_OF_RANGE),
     ] {
-        assert_eq!(text(&of(name, bad)), error, "{name}('{bad}')");
+        assert_eq!(text(&parse(name, bad)), error, "{name}('{bad}')");
     }
     golden([
         (
@@ -103,9 +103,9 @@ fn invalid_values_are_rejected() {
 }
 
 #[test]
-fn maps_build_values_over_a_base() {
+fn map_components_override_a_base_value() {
     let base = |text: &str| call("date", [literal(text)]);
-    let zoned = || of("time", "12:31:14+01:00");
+    let zoned = || parse("time", "12:31:14+01:00");
     for (expression, expected) in [
         (call("date", [map([("date", base("1984-11-11")), ("week", literal(1))])]), "1984-01-08"),
         (
@@ -142,7 +142,7 @@ fn maps_build_values_over_a_base() {
 fn truncation_keeps_the_fields_of_the_unit() {
     let truncate =
         |unit: &str, value: E, parts: E| call("localdatetime.truncate", [literal(unit), value, parts]);
-    let value = || of("localdatetime", "1984-01-01T12:31:14.645876123");
+    let value = || parse("localdatetime", "1984-01-01T12:31:14.645876123");
     for (expression, expected) in [
         (truncate("weekYear", value(), map([])), "1983-01-03T00:00:00"),
         (truncate("weekYear", value(), map([("day", literal(5))])), "1983-01-05T00:00:00"),
@@ -159,48 +159,48 @@ fn truncation_keeps_the_fields_of_the_unit() {
 }
 
 #[test]
-fn arithmetic_moves_the_calendar_and_the_clock() {
-    let stockholm = |text: &str| of("datetime", &format!("{text}[Europe/Stockholm]"));
-    let plus = |value: E, duration: &str| binary(value, B::Add, of("duration", duration));
+fn durations_add_to_dates_and_times() {
+    let stockholm = |text: &str| parse("datetime", &format!("{text}[Europe/Stockholm]"));
+    let plus = |value: E, duration: &str| binary(value, B::Add, parse("duration", duration));
     for (expression, expected) in [
-        (plus(of("date", "2011-01-31"), "P1M"), "2011-02-28"),
-        (plus(of("date", "2011-01-31"), "PT47H"), "2011-02-01"),
-        (plus(of("localtime", "23:00"), "P1DT2H"), "01:00:00"),
+        (plus(parse("date", "2011-01-31"), "P1M"), "2011-02-28"),
+        (plus(parse("date", "2011-01-31"), "PT47H"), "2011-02-01"),
+        (plus(parse("localtime", "23:00"), "P1DT2H"), "01:00:00"),
         (plus(stockholm("2017-10-28T12:00"), "P1D"), "2017-10-29T12:00:00+01:00[Europe/Stockholm]"),
         (plus(stockholm("2017-10-28T12:00"), "PT24H"), "2017-10-29T11:00:00+01:00[Europe/Stockholm]"),
-        (binary(of("date", "2012-02-29"), B::Sub, of("duration", "P1Y")), "2011-02-28"),
-        (binary(of("duration", "P1M"), B::Div, literal(2)), "P15DT5H14M33S"),
-        (binary(of("duration", "P1D"), B::Div, literal(3)), "PT8H"),
-        (binary(of("duration", "P1D"), B::Div, literal(0.3)), "P3DT8H"),
-        (binary(of("duration", "PT1S"), B::Mul, literal(0.5)), "PT0.5S"),
-        (binary(of("duration", "PT-1S"), B::Add, of("duration", "PT0.999S")), "PT-0.001S"),
+        (binary(parse("date", "2012-02-29"), B::Sub, parse("duration", "P1Y")), "2011-02-28"),
+        (binary(parse("duration", "P1M"), B::Div, literal(2)), "P15DT5H14M33S"),
+        (binary(parse("duration", "P1D"), B::Div, literal(3)), "PT8H"),
+        (binary(parse("duration", "P1D"), B::Div, literal(0.3)), "P3DT8H"),
+        (binary(parse("duration", "PT1S"), B::Mul, literal(0.5)), "PT0.5S"),
+        (binary(parse("duration", "PT-1S"), B::Add, parse("duration", "PT0.999S")), "PT-0.001S"),
     ] {
         assert_eq!(text_of(&expression), expected, "of {expression:?}");
     }
     golden([
         (
-            binary(of("date", "+999999999-12-31"), B::Add, of("duration", "P1D")),
+            binary(parse("date", "+999999999-12-31"), B::Add, parse("duration", "P1D")),
             "ArgumentError: InvalidArgumentValue",
         ),
-        (binary(of("date", "2011-01-31"), B::Add, literal(1)), "TypeError: InvalidArgumentType"),
-        (binary(of("duration", "P1D"), B::Div, literal(0)), "ArithmeticError: DivisionByZero"),
+        (binary(parse("date", "2011-01-31"), B::Add, literal(1)), "TypeError: InvalidArgumentType"),
+        (binary(parse("duration", "P1D"), B::Div, literal(0)), "ArithmeticError: DivisionByZero"),
     ]);
 }
 
 #[test]
 fn differences_inherit_missing_components() {
-    let stockholm = |text: &str| of("datetime", &format!("{text}[Europe/Stockholm]"));
+    let stockholm = |text: &str| parse("datetime", &format!("{text}[Europe/Stockholm]"));
     for (a, b, expected) in [
-        (of("date", "1984-10-11"), of("date", "2015-06-24"), "P30Y8M13D"),
-        (of("date", "2015-06-24"), of("date", "1984-10-11"), "P-30Y-8M-13D"),
-        (of("date", "2024-01-31"), of("date", "2024-02-29"), "P29D"),
-        (of("date", "2024-02-29"), of("date", "2024-01-31"), "P-29D"),
-        (of("date", "2024-02-29"), of("date", "2025-02-28"), "P11M30D"),
-        (of("localdatetime", "2024-01-31T10:00"), of("localdatetime", "2024-03-01T09:00"), "P29DT23H"),
-        (of("localtime", "14:30"), of("date", "2015-06-24"), "PT-14H-30M"),
-        (stockholm("2017-10-29T00:00"), of("localtime", "04:00"), "PT5H"),
+        (parse("date", "1984-10-11"), parse("date", "2015-06-24"), "P30Y8M13D"),
+        (parse("date", "2015-06-24"), parse("date", "1984-10-11"), "P-30Y-8M-13D"),
+        (parse("date", "2024-01-31"), parse("date", "2024-02-29"), "P29D"),
+        (parse("date", "2024-02-29"), parse("date", "2024-01-31"), "P-29D"),
+        (parse("date", "2024-02-29"), parse("date", "2025-02-28"), "P11M30D"),
+        (parse("localdatetime", "2024-01-31T10:00"), parse("localdatetime", "2024-03-01T09:00"), "P29DT23H"),
+        (parse("localtime", "14:30"), parse("date", "2015-06-24"), "PT-14H-30M"),
+        (stockholm("2017-10-29T00:00"), parse("localtime", "04:00"), "PT5H"),
         (stockholm("2017-10-29T00:00"), stockholm("2017-10-30T00:00"), "P1D"),
-        (of("date", "-999999999-01-01"), of("date", "+999999999-12-31"), "P1999999998Y11M30D"),
+        (parse("date", "-999999999-01-01"), parse("date", "+999999999-12-31"), "P1999999998Y11M30D"),
     ] {
         assert_eq!(text_of(&call("duration.between", [a.clone(), b.clone()])), expected, "{a:?} to {b:?}");
     }
@@ -210,8 +210,8 @@ fn differences_inherit_missing_components() {
 
 #[test]
 fn components_are_accessible_by_name() {
-    let value = || of("datetime", "1984-11-11T12:31:14.645876123[Europe/Stockholm]");
-    let negative = || of("duration", "PT-23H-59M-59.9S");
+    let value = || parse("datetime", "1984-11-11T12:31:14.645876123[Europe/Stockholm]");
+    let negative = || parse("duration", "PT-23H-59M-59.9S");
     golden([
         (property(value(), "weekYear"), "1984"),
         (property(value(), "microsecond"), "645876"),

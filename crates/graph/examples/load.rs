@@ -60,8 +60,8 @@ fn main() {
     for round in 0..rounds {
         let from = NodeId(round * 7919 % nodes);
         for first in view.adjacency(from, Direction::Outgoing, None).flatten() {
-            for two in view.adjacency(first.neighbor(), Direction::Outgoing, None).flatten() {
-                paths += view.degree(two.neighbor(), Direction::Outgoing, None);
+            for second in view.adjacency(first.neighbor(), Direction::Outgoing, None).flatten() {
+                paths += view.degree(second.neighbor(), Direction::Outgoing, None);
             }
         }
     }
@@ -86,13 +86,13 @@ fn random_ends(nodes: u64) -> impl Iterator<Item = (u64, u64)> {
 fn count_in_array(nodes: u64, relationships: u64, rounds: u64) -> u64 {
     let mut ends: Vec<_> = random_ends(nodes).take(relationships as usize).collect();
     ends.sort_unstable();
-    let firsts: Vec<_> = (0..=nodes).map(|node| ends.partition_point(|&(start, _)| start < node)).collect();
+    let offsets: Vec<_> = (0..=nodes).map(|node| ends.partition_point(|&(start, _)| start < node)).collect();
     let neighbors: Vec<_> = ends.iter().map(|&(_, end)| end as usize).collect();
-    let of = |node: usize| &neighbors[firsts[node]..firsts[node + 1]];
+    let neighbors_of = |node: usize| &neighbors[offsets[node]..offsets[node + 1]];
     let (start, mut paths) = (Instant::now(), 0);
     for round in 0..rounds {
-        for &first in of((round * 7919 % nodes) as usize) {
-            paths += of(first).iter().map(|&two| of(two).len() as u64).sum::<u64>();
+        for &first in neighbors_of((round * 7919 % nodes) as usize) {
+            paths += neighbors_of(first).iter().map(|&second| neighbors_of(second).len() as u64).sum::<u64>();
         }
     }
     let paths = std::hint::black_box(paths);

@@ -13,7 +13,7 @@ fn random_node(number: u64) -> NodeId {
     NodeId(((mixed ^ mixed >> 32).wrapping_mul(0xC2B2_AE3D_27D4_EB4F) >> 32) % NODES)
 }
 
-/// Makes nodes with three properties and three relationships each.
+/// Creates nodes with three properties and three relationships each.
 fn graph() -> Result<View, ApplyError> {
     let mut draft = Draft::default();
     for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {

@@ -334,7 +334,7 @@ pub fn hash_equivalent<H: Hasher>(value: &Value, state: &mut H) {
         Value::Float(x) => hash_float(*x, state),
         Value::String(x) => x.hash(state),
         Value::Bytes(x) => x.hash(state),
-        Value::List(items) if items.len() >= MEMOIZED_LENGTH_MIN => hash_of_long(items).hash(state),
+        Value::List(items) if items.len() >= MEMOIZED_LENGTH_MIN => memoized_hash(items).hash(state),
         Value::List(items) => {
             items.len().hash(state);
             items.iter().for_each(|item| hash_equivalent(item, state));
@@ -370,11 +370,11 @@ pub fn hash_equivalent<H: Hasher>(value: &Value, state: &mut H) {
     }
 }
 
-fn hash_of_long(items: &Arc<Vec<Value>>) -> u64 {
-    let known = HASHED.with_borrow(|all| {
+fn memoized_hash(items: &Arc<Vec<Value>>) -> u64 {
+    let cached = HASHED.with_borrow(|all| {
         all.iter().find(|(list, _)| list.as_ptr() == Arc::as_ptr(items)).map(|(_, hash)| *hash)
     });
-    known.unwrap_or_else(|| {
+    cached.unwrap_or_else(|| {
         let mut hasher = rustc_hash::FxHasher::default();
         items.iter().for_each(|item| hash_equivalent(item, &mut hasher));
         HASHED.with_borrow_mut(|all| {
@@ -449,7 +449,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_same_bits_are_identical() {
+    fn identity_is_bitwise() {
         let duration = |days, seconds| {
             Value::Duration(std::sync::Arc::new(Duration { months: 0, days, seconds, nanoseconds: 0 }))
         };

@@ -31,7 +31,7 @@ pub enum Effect {
     DeleteNode {
         id: NodeId,
     },
-    /// `id` must never have been used; the rules are those of `CreateNode`.
+    /// `id` must never have been used, as for `CreateNode`.
     CreateRelationship {
         id: RelationshipId,
         start: NodeId,
@@ -93,7 +93,7 @@ pub enum ApplyError {
     /// An entity violates a constraint that is being created. Other effects never cause this error: see
     /// `graph/constraints.rs`.
     #[error("constraint `{}` is violated by the entity with id {}", .0.constraint, .0.entity)]
-    RuleViolated(crate::Violation),
+    ConstraintViolated(crate::Violation),
     #[error("`{0}` already exists")]
     NameTaken(Arc<str>),
     #[error("no index or constraint named `{0}`")]

@@ -50,7 +50,7 @@ const SCHEMA_BIT: u64 = 1 << 63;
 
 impl NodeId {
     /// Returns the id of the virtual node that represents a label.
-    pub fn of_label(label: LabelId) -> Self {
+    pub fn for_label(label: LabelId) -> Self {
         NodeId(SCHEMA_BIT | u64::from(label.0))
     }
 
@@ -62,7 +62,7 @@ impl NodeId {
 
 impl RelationshipId {
     /// Returns the id of the virtual relationship that represents a relationship type between two labels.
-    pub fn of_pattern(start: LabelId, type_id: TypeId, end: LabelId) -> Self {
+    pub fn for_pattern(start: LabelId, type_id: TypeId, end: LabelId) -> Self {
         let word = |id: u16, position: u32| u64::from(id) << (16 * position);
         RelationshipId(SCHEMA_BIT | word(start.0, 2) | word(type_id.0, 1) | word(end.0, 0))
     }

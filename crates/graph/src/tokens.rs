@@ -50,7 +50,7 @@ pub(crate) struct Tokens {
 pub(crate) struct TokensVersion([Weak<Names>; 3]);
 
 impl Tokens {
-    pub(crate) fn of(&self, kind: TokenKind) -> &Names {
+    pub(crate) fn names(&self, kind: TokenKind) -> &Names {
         match kind {
             TokenKind::Label => &self.labels,
             TokenKind::RelationshipType => &self.types,
@@ -69,16 +69,16 @@ impl Tokens {
     }
 
     pub(crate) fn push(&mut self, kind: TokenKind, name: &Arc<str>) {
-        self.of_mut(kind).push(name);
+        self.names_mut(kind).push(name);
     }
 
     /// Removes the newest name of a kind.
     pub(crate) fn pop(&mut self, kind: TokenKind) {
-        let Names { names, by_name } = self.of_mut(kind);
+        let Names { names, by_name } = self.names_mut(kind);
         names.pop().and_then(|name| by_name.remove(&name));
     }
 
-    fn of_mut(&mut self, kind: TokenKind) -> &mut Names {
+    fn names_mut(&mut self, kind: TokenKind) -> &mut Names {
         Arc::make_mut(match kind {
             TokenKind::Label => &mut self.labels,
             TokenKind::RelationshipType => &mut self.types,

@@ -78,7 +78,7 @@ fn random_graph(random: &mut Random, start: &Draft) -> Draft {
     for id in 0..nodes {
         let labels = (0..3).filter(|_| random.one_in(3)).map(LabelId).collect();
         let properties = random.properties();
-        draft.apply(&Effect::CreateNode { id: NodeId(id), labels, properties }).expect("a fresh node");
+        draft.apply(&Effect::CreateNode { id: NodeId(id), labels, properties }).expect("create the node");
     }
     for id in 0..random.below(16) {
         let mut node = || NodeId(random.below(nodes));
@@ -87,7 +87,7 @@ fn random_graph(random: &mut Random, start: &Draft) -> Draft {
         let (id, properties) = (RelationshipId(id), random.properties());
         draft
             .apply(&Effect::CreateRelationship { id, start, end, type_id, properties })
-            .expect("a fresh relationship");
+            .expect("create the relationship");
     }
     draft
 }
@@ -161,96 +161,98 @@ impl VisibilityModel<'_> {
         })
     }
 
-    /// Removes what is hidden, by ordinary effects.
-    fn remove_hidden(&self, whole: &Draft) -> Draft {
-        let mut left = whole.clone();
-        let labels = |id| -> Vec<&str> { whole.labels(id).map(|l| whole.label_name(l).as_ref()).collect() };
-        let sees = |id: NodeId| self.finds("NODE", &labels(id));
+    /// Removes the hidden data by applying effects.
+    fn remove_hidden(&self, full: &Draft) -> Draft {
+        let mut pruned = full.clone();
+        let labels = |id| -> Vec<&str> { full.labels(id).map(|l| full.label_name(l).as_ref()).collect() };
+        let is_visible = |id: NodeId| self.finds("NODE", &labels(id));
         let mut effects = Vec::new();
-        for id in (0..whole.next_relationship_id().0).map(RelationshipId) {
-            let ends = whole.relationship(id).expect("it was created");
-            let type_name: &[&str] = &[whole.relationship_type_name(ends.type_id)];
-            if !(self.finds("RELATIONSHIP", type_name) && sees(ends.start) && sees(ends.end)) {
+        for id in (0..full.next_relationship_id().0).map(RelationshipId) {
+            let ends = full.relationship(id).expect("it was created");
+            let type_name: &[&str] = &[full.relationship_type_name(ends.type_id)];
+            if !(self.finds("RELATIONSHIP", type_name) && is_visible(ends.start) && is_visible(ends.end)) {
                 effects.push(Effect::DeleteRelationship { id });
                 continue;
             }
-            for (key, _) in whole.relationship_properties(id) {
-                if !self.reads("RELATIONSHIP", type_name, whole.property_key_name(key)) {
+            for (key, _) in full.relationship_properties(id) {
+                if !self.reads("RELATIONSHIP", type_name, full.property_key_name(key)) {
                     effects.push(Effect::SetRelationshipProperty { id, key, value: Value::Null });
                 }
             }
         }
-        for id in (0..whole.next_node_id().0).map(NodeId) {
-            if !sees(id) {
+        for id in (0..full.next_node_id().0).map(NodeId) {
+            if !is_visible(id) {
                 effects.push(Effect::DeleteNode { id });
                 continue;
             }
-            for (key, _) in whole.node_properties(id) {
-                if !self.reads("NODE", &labels(id), whole.property_key_name(key)) {
+            for (key, _) in full.node_properties(id) {
+                if !self.reads("NODE", &labels(id), full.property_key_name(key)) {
                     effects.push(Effect::SetNodeProperty { id, key, value: Value::Null });
                 }
             }
         }
-        effects.iter().for_each(|effect| left.apply(effect).expect("the entity exists"));
-        left
+        effects.iter().for_each(|effect| pruned.apply(effect).expect("the entity exists"));
+        pruned
     }
 }
 
 /// Dumps the result of every read method, one line per call.
 fn dump_reads(graph: &Graph) -> String {
     let mut out = String::new();
-    macro_rules! track_fact {
+    macro_rules! dump {
         ($($call:tt)*) => { writeln!(out, "{} = {:?}", stringify!($($call)*), $($call)*).expect("memory") };
     }
-    track_fact!(graph.token_counts());
-    track_fact!((graph.next_node_id(), graph.next_relationship_id(), graph.next_index_id()));
-    track_fact!((graph.node_count(), graph.relationship_count()));
-    track_fact!(graph.seekable_indexes_on(EntityKind::Node(LabelId(0))).count());
-    track_fact!((graph.schema_fingerprint(), graph.has_rules()));
-    track_fact!(graph.indexes().collect::<Vec<_>>());
-    track_fact!(graph.constraints().count());
-    track_fact!((graph.index_named("words"), graph.constraint_named("words")));
+    dump!(graph.token_counts());
+    dump!((graph.next_node_id(), graph.next_relationship_id(), graph.next_index_id()));
+    dump!((graph.node_count(), graph.relationship_count()));
+    dump!(graph.seekable_indexes_on(EntityKind::Node(LabelId(0))).count());
+    dump!((graph.schema_fingerprint(), graph.has_property_constraints()));
+    dump!(graph.indexes().collect::<Vec<_>>());
+    dump!(graph.constraints().count());
+    dump!((graph.index_named("words"), graph.constraint_named("words")));
     let directions = [Direction::Outgoing, Direction::Incoming];
     let types: [Option<TypeId>; 4] = [None, Some(TypeId(0)), Some(TypeId(1)), Some(TypeId(2))];
     for (name, id) in NAMES.iter().zip(0..) {
-        let (label, of_type, key) = (LabelId(id), TypeId(id), KeyId(u32::from(id)));
-        track_fact!((graph.label(name), graph.relationship_type(name), graph.property_key(name)));
-        track_fact!((
-            graph.label_name(label),
-            graph.relationship_type_name(of_type),
-            graph.property_key_name(key)
-        ));
-        track_fact!((id, graph.label_count(label), graph.type_count(of_type)));
-        track_fact!(graph.indexes_on(EntityKind::Node(label)).map(|index| index.id).collect::<Vec<_>>());
-        track_fact!(graph.constraints_on(EntityKind::Node(label)).count());
-        for (side, of) in directions.iter().flat_map(|side| types.map(|of| (*side, of))) {
-            track_fact!((id, side, of, graph.pattern_count(label, side, of)));
+        let (label, type_id, key) = (LabelId(id), TypeId(id), KeyId(u32::from(id)));
+        dump!((graph.label(name), graph.relationship_type(name), graph.property_key(name)));
+        dump!((graph.label_name(label), graph.relationship_type_name(type_id), graph.property_key_name(key)));
+        dump!((id, graph.label_count(label), graph.type_count(type_id)));
+        dump!(graph.indexes_on(EntityKind::Node(label)).map(|index| index.id).collect::<Vec<_>>());
+        dump!(graph.constraints_on(EntityKind::Node(label)).count());
+        for (side, type_filter) in
+            directions.iter().flat_map(|side| types.map(|type_filter| (*side, type_filter)))
+        {
+            dump!((id, side, type_filter, graph.pattern_count(label, side, type_filter)));
         }
     }
     for id in (0..=graph.next_node_id().0).map(NodeId) {
-        track_fact!((id, graph.node_exists(id), graph.labels(id).collect::<Vec<_>>()));
-        track_fact!((0..3).map(|label| graph.has_label(id, LabelId(label))).collect::<Vec<_>>());
-        track_fact!((0..3).map(|key| graph.node_property(id, KeyId(key))).collect::<Vec<_>>());
-        track_fact!(graph.entity_property(EntityKind::Node(LabelId(0)), id.0, KeyId(0)));
-        track_fact!(graph.node_properties(id).collect::<Vec<_>>());
-        track_fact!(graph.node_keys(id).collect::<Vec<_>>());
-        for (side, of) in directions.iter().flat_map(|side| types.map(|of| (*side, of))) {
-            track_fact!((
-                graph.degree(id, side, of),
-                graph.adjacency(id, side, of).flatten().collect::<Vec<_>>()
+        dump!((id, graph.node_exists(id), graph.labels(id).collect::<Vec<_>>()));
+        dump!((0..3).map(|label| graph.has_label(id, LabelId(label))).collect::<Vec<_>>());
+        dump!((0..3).map(|key| graph.node_property(id, KeyId(key))).collect::<Vec<_>>());
+        dump!(graph.entity_property(EntityKind::Node(LabelId(0)), id.0, KeyId(0)));
+        dump!(graph.node_properties(id).collect::<Vec<_>>());
+        dump!(graph.node_keys(id).collect::<Vec<_>>());
+        for (side, type_filter) in
+            directions.iter().flat_map(|side| types.map(|type_filter| (*side, type_filter)))
+        {
+            dump!((
+                graph.degree(id, side, type_filter),
+                graph.adjacency(id, side, type_filter).flatten().collect::<Vec<_>>()
             ));
             let mut towards = Vec::new();
             for other in (0..graph.next_node_id().0).map(NodeId) {
-                graph.adjacency_towards(id, side, of, other, |entries| towards.extend_from_slice(entries));
+                graph.adjacency_towards(id, side, type_filter, other, |entries| {
+                    towards.extend_from_slice(entries)
+                });
             }
-            track_fact!(towards);
+            dump!(towards);
         }
     }
     for id in (0..=graph.next_relationship_id().0).map(RelationshipId) {
-        track_fact!((id, graph.relationship(id)));
-        track_fact!((0..3).map(|key| graph.relationship_property(id, KeyId(key))).collect::<Vec<_>>());
-        track_fact!(graph.relationship_properties(id).collect::<Vec<_>>());
-        track_fact!(graph.relationship_keys(id).collect::<Vec<_>>());
+        dump!((id, graph.relationship(id)));
+        dump!((0..3).map(|key| graph.relationship_property(id, KeyId(key))).collect::<Vec<_>>());
+        dump!(graph.relationship_properties(id).collect::<Vec<_>>());
+        dump!(graph.relationship_keys(id).collect::<Vec<_>>());
     }
     check_readers(graph);
     scans(graph, &mut out);
@@ -333,23 +335,23 @@ fn lookups(graph: &Graph, out: &mut String) {
         writeln!(out, "{index:?}: {:?}", graph.index_statistics(index)).expect("memory");
         for field in graph.fulltext_fields(index) {
             writeln!(out, "{:?}", field.statistics()).expect("memory");
-            let (mut terms, mut least) = (field.terms(), String::new());
-            while let Some(term) = terms.seek(least.as_bytes()) {
+            let (mut terms, mut min) = (field.terms(), String::new());
+            while let Some(term) = terms.seek(min.as_bytes()) {
                 let (mut list, mut found) = (field.postings(term), Vec::new());
                 list.map_into(&mut found, |posting| {
                     (posting.id(), posting.norm(), posting.positions().collect::<Vec<_>>())
                 });
-                let sought: Vec<_> = (0..100).filter(|id| list.seek(*id).is_some()).collect();
-                writeln!(out, "{term} {}: {found:?} {sought:?}", list.count()).expect("memory");
-                least = format!("{term}\0");
+                let hits: Vec<_> = (0..100).filter(|id| list.seek(*id).is_some()).collect();
+                writeln!(out, "{term} {}: {found:?} {hits:?}", list.count()).expect("memory");
+                min = format!("{term}\0");
             }
         }
     }
 }
 
-fn assert_same(seen: &str, left: &str, seed: u64, rows: &[Privilege]) {
-    if seen != left {
-        let first = seen.lines().zip(left.lines()).find(|(a, b)| a != b);
+fn assert_same(seen: &str, pruned: &str, seed: u64, rows: &[Privilege]) {
+    if seen != pruned {
+        let first = seen.lines().zip(pruned.lines()).find(|(a, b)| a != b);
         panic!("case {seed}: the restricted view differs from the pruned graph: {first:#?}\n{rows:#?}");
     }
 }
@@ -363,21 +365,21 @@ fn no_read_method_exposes_hidden_data() {
         let mut draft = random_graph(&mut random, &start);
         let rows = random_privileges(&mut random);
         let rights = Arc::new(Rights::new("alice", "neo4j", Vec::new(), rows.clone()));
-        let left = dump_reads(&VisibilityModel { rows: &rows }.remove_hidden(&draft));
+        let pruned = dump_reads(&VisibilityModel { rows: &rows }.remove_hidden(&draft));
         let seen = draft.view().restricted_to(&rights);
-        assert_same(&dump_reads(&seen), &left, seed, &rows);
+        assert_same(&dump_reads(&seen), &pruned, seed, &rows);
         emptied += u64::from(seen.node_count() == 0);
         if seed % 20 == 0 {
-            let whole = dump_reads(&draft);
-            restricted += u64::from(left != whole);
-            draft.act_for(Some(&rights));
-            assert_same(&dump_reads(&draft), &left, seed, &rows);
-            assert_same(&dump_reads(&draft.view_for_rows()), &left, seed, &rows);
-            assert_eq!(dump_reads(&draft.view()), whole, "a published view hides nothing");
-            assert_eq!(dump_reads(&Draft::new(&seen)), whole, "a new draft hides nothing");
+            let full = dump_reads(&draft);
+            restricted += u64::from(pruned != full);
+            draft.set_actor(Some(&rights));
+            assert_same(&dump_reads(&draft), &pruned, seed, &rows);
+            assert_same(&dump_reads(&draft.view_for_rows()), &pruned, seed, &rows);
+            assert_eq!(dump_reads(&draft.view()), full, "a published view hides nothing");
+            assert_eq!(dump_reads(&Draft::new(&seen)), full, "a new draft hides nothing");
             seen.verify().expect("verification ignores the access filter");
-            draft.act_for(None);
-            assert_eq!(dump_reads(&draft), whole);
+            draft.set_actor(None);
+            assert_eq!(dump_reads(&draft), full);
         }
     }
     // The cases would prove little if most of them hid nothing or everything.
@@ -387,7 +389,7 @@ fn no_read_method_exposes_hidden_data() {
 /// Each new read method must be compared above or listed here as exposing no content.
 #[test]
 fn every_public_read_method_is_compared() {
-    const SHOW_NO_CONTENT: [&str; 14] = [
+    const METADATA_METHODS: [&str; 14] = [
         "prefetch_adjacency",
         "prefetch_nodes_by_key",
         "transaction_number",
@@ -395,12 +397,12 @@ fn every_public_read_method_is_compared() {
         "fingerprint",
         "verify",
         "is_restricted",
-        "is_outline",
+        "is_schema_only",
         "is_available",
-        "shows_property_key",
+        "is_key_visible",
         "node_violation",
         "relationship_violation",
-        "show_all_of",
+        "can_read_all",
         "relationship",
     ];
     let sources = [
@@ -411,13 +413,13 @@ fn every_public_read_method_is_compared() {
         include_str!("../src/graph/access_filter.rs"),
         include_str!("../src/graph/indexing.rs"),
     ];
-    let here = include_str!("hidden.rs");
+    let source = include_str!("hidden.rs");
     let names = sources.iter().flat_map(|text| text.split("\n    pub fn ").skip(1));
     let names: Vec<_> = names.filter_map(|rest| rest.split(['(', '<']).next()).collect();
     assert!(names.len() > 35, "the functions were not found: {names:?}");
     // `unrestricted` exists to remove the filter. Only the internal procedure that reads `system` calls it from outside.
     for name in names.into_iter().filter(|name| *name != "unrestricted") {
-        let is_compared = here.contains(&format!("graph.{name}(")) || SHOW_NO_CONTENT.contains(&name);
+        let is_compared = source.contains(&format!("graph.{name}(")) || METADATA_METHODS.contains(&name);
         assert!(is_compared, "`{name}` is not tested against hidden data");
     }
 }

@@ -71,11 +71,11 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-fn prepared() -> Draft {
+fn initial_draft() -> Draft {
     let mut draft = Draft::default();
     for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
         for (id, name) in (0..).zip(["A", "B", "C"]) {
-            draft.apply(&Effect::CreateToken { kind, id, name: Arc::from(name) }).expect("a fresh token");
+            draft.apply(&Effect::CreateToken { kind, id, name: Arc::from(name) }).expect("create the token");
         }
     }
     let index = |id: u32, name: &str, entity, keys: &[u32], owner: Option<&str>| IndexDefinition {
@@ -87,10 +87,10 @@ fn prepared() -> Draft {
         owner: owner.map(Arc::from),
     };
     let node = EntityKind::Node(LabelId(0));
-    draft.apply(&Effect::CreateIndex(index(0, "single", node, &[0], None))).expect("a fresh index");
-    draft.apply(&Effect::CreateIndex(index(1, "pair", node, &[1, 0], None))).expect("a fresh index");
+    draft.apply(&Effect::CreateIndex(index(0, "single", node, &[0], None))).expect("create the index");
+    draft.apply(&Effect::CreateIndex(index(1, "pair", node, &[1, 0], None))).expect("create the index");
     let on_type = EntityKind::Relationship(TypeId(1));
-    draft.apply(&Effect::CreateIndex(index(2, "rel", on_type, &[0], None))).expect("a fresh index");
+    draft.apply(&Effect::CreateIndex(index(2, "rel", on_type, &[0], None))).expect("create the index");
     let fulltext = |others| IndexKind::Fulltext { others, analyzer: Arc::from("standard") };
     let other_label = fulltext(vec![EntityKind::Node(LabelId(2))]);
     let words = IndexDefinition { kind: other_label, ..index(4, "words", node, &[0, 1], None) };
@@ -105,9 +105,9 @@ fn prepared() -> Draft {
         index: Some(IndexId(3)),
     };
     let index = index(3, "one_index", unique, &[2], Some("one"));
-    draft.apply(&Effect::CreateConstraint { constraint, index: Some(index) }).expect("a fresh constraint");
-    draft.apply(&Effect::CreateIndex(words)).expect("a fresh full-text index");
-    draft.apply(&Effect::CreateIndex(notes)).expect("a fresh full-text index");
+    draft.apply(&Effect::CreateConstraint { constraint, index: Some(index) }).expect("create the constraint");
+    draft.apply(&Effect::CreateIndex(words)).expect("create the full-text index");
+    draft.apply(&Effect::CreateIndex(notes)).expect("create the full-text index");
     draft
 }
 
@@ -186,7 +186,7 @@ fn apply_to_model(model: &mut Model, effect: &Effect) {
     }
 }
 
-fn uniqueness_broken(model: &Model) -> bool {
+fn violates_uniqueness(model: &Model) -> bool {
     let values =
         model.nodes.values().filter(|(labels, _)| labels.contains(&1)).filter_map(|(_, p)| p.get(&2));
     let mut seen = BTreeSet::new();
@@ -201,9 +201,9 @@ proptest! {
         steps in prop::collection::vec(step(), 0..120),
         first_id in prop::sample::select(vec![0, (1 << 32) - 5, (1 << 40) - 5, limits::IDS_MAX - 20]),
     ) {
-        let mut draft = prepared();
+        let mut draft = initial_draft();
         draft.reserve_ids(NodeId(first_id), RelationshipId(first_id));
-        draft.keep_undo_log(usize::MAX, samyama_graph::encode_effect);
+        draft.enable_undo_log(usize::MAX, samyama_graph::encode_effect);
         let empty = draft.clone();
         let (mut model, mut log) = (Model::default(), Vec::new());
         let mut older = Vec::new();
@@ -220,7 +220,7 @@ proptest! {
                 }
                 Err(_) => prop_assert_eq!((draft.fingerprint(), draft.next_node_id()), before),
             }
-            prop_assert!(!uniqueness_broken(&model));
+            prop_assert!(!violates_uniqueness(&model));
         }
         draft.verify().map_err(TestCaseError::fail)?;
         prop_assert_eq!(read_back(&draft), model);
@@ -237,7 +237,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_make_the_decoders_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn decoders_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let _ = decode_effect(&mut &bytes[..]);
         let _ = read_snapshot(&mut &bytes[..]);
     }
@@ -246,9 +246,9 @@ proptest! {
 fn differences_match_the_model(old: &Graph, new: &Graph) -> Result<(), TestCaseError> {
     let mut expected = BTreeSet::new();
     for (left, right) in [(read_back(old), read_back(new)), (read_back(new), read_back(old))] {
-        let changed_keys = |own: &BTreeMap<u32, Value>, others: &BTreeMap<u32, Value>| -> Vec<KeyId> {
-            let is_same = |key| others.get(key).is_some_and(|value| compare::identical(value, &own[key]));
-            own.keys().filter(|key| !is_same(*key)).map(|key| KeyId(*key)).collect()
+        let changed_keys = |ours: &BTreeMap<u32, Value>, others: &BTreeMap<u32, Value>| -> Vec<KeyId> {
+            let is_same = |key| others.get(key).is_some_and(|value| compare::identical(value, &ours[key]));
+            ours.keys().filter(|key| !is_same(*key)).map(|key| KeyId(*key)).collect()
         };
         for (id, (labels, properties)) in left.nodes.iter().map(|(id, node)| (NodeId(*id), node)) {
             let Some((other_labels, others)) = right.nodes.get(&id.0) else {
@@ -261,7 +261,8 @@ fn differences_match_the_model(old: &Graph, new: &Graph) -> Result<(), TestCaseE
                 changed_keys(properties, others).into_iter().map(|key| Difference::NodeProperty(id, key)),
             );
         }
-        for (id, (.., properties)) in left.relationships.iter().map(|(id, own)| (RelationshipId(*id), own)) {
+        for (id, (.., properties)) in left.relationships.iter().map(|(id, ours)| (RelationshipId(*id), ours))
+        {
             let Some((.., others)) = right.relationships.get(&id.0) else {
                 expected.insert(Difference::Relationship(id));
                 continue;
@@ -299,7 +300,7 @@ fn the_undo_log_restores_the_graph(mut draft: Draft, before: &Draft) -> Result<(
 }
 
 fn replayed_effects_give_the_same_graph(
-    mut again: Draft,
+    mut replayed: Draft,
     log: &[Effect],
     view: &View,
 ) -> Result<(), TestCaseError> {
@@ -308,10 +309,10 @@ fn replayed_effects_give_the_same_graph(
     let mut rest = &bytes[..];
     while !rest.is_empty() {
         let effect = decode_effect(&mut rest).map_err(|e| TestCaseError::fail(e.to_string()))?;
-        again.apply(&effect).map_err(|e| TestCaseError::fail(e.to_string()))?;
+        replayed.apply(&effect).map_err(|e| TestCaseError::fail(e.to_string()))?;
     }
-    prop_assert_eq!(again.fingerprint(), view.fingerprint());
-    prop_assert_eq!(again.next_node_id(), view.next_node_id());
+    prop_assert_eq!(replayed.fingerprint(), view.fingerprint());
+    prop_assert_eq!(replayed.next_node_id(), view.next_node_id());
     Ok(())
 }
 
@@ -335,7 +336,7 @@ fn snapshots_give_the_same_graph(view: &View) -> Result<(), TestCaseError> {
 
 #[test]
 fn an_index_cannot_mix_nodes_and_relationships() {
-    let mut draft = prepared();
+    let mut draft = initial_draft();
     let others = vec![EntityKind::Relationship(TypeId(0))];
     let mixed = IndexDefinition {
         id: draft.next_index_id(),
@@ -352,7 +353,7 @@ fn an_index_cannot_mix_nodes_and_relationships() {
 
 #[test]
 fn index_lookups_match_a_scan() {
-    let mut draft = prepared();
+    let mut draft = initial_draft();
     let values = [
         Value::Integer(1),
         Value::Float(1.0),
@@ -399,14 +400,14 @@ fn index_lookups_match_a_scan() {
 #[test]
 fn scales_to_thousands_of_indexes_and_constraints() {
     const COUNT: u32 = 4_200;
-    let mut draft = prepared();
+    let mut draft = initial_draft();
     let mut views = vec![draft.view()];
     for number in 0..COUNT {
         let name: Arc<str> = format!("L{number}").into();
         let label = 3 + number;
         draft
             .apply(&Effect::CreateToken { kind: TokenKind::Label, id: label, name: Arc::clone(&name) })
-            .expect("a fresh label");
+            .expect("create the label");
         let entity = EntityKind::Node(LabelId(label as u16));
         let index = IndexDefinition {
             id: draft.next_index_id(),
@@ -435,8 +436,9 @@ fn scales_to_thousands_of_indexes_and_constraints() {
     let label = LabelId(3 + 7);
     let properties = vec![(KeyId(0), Value::Integer(1))];
     draft.apply(&Effect::CreateNode { id: NodeId(0), labels: vec![label], properties }).expect("valid");
-    let on_it: Vec<_> = draft.indexes_on(EntityKind::Node(label)).map(|index| index.name.as_ref()).collect();
-    assert_eq!(on_it, ["L7"]);
+    let covering: Vec<_> =
+        draft.indexes_on(EntityKind::Node(label)).map(|index| index.name.as_ref()).collect();
+    assert_eq!(covering, ["L7"]);
     assert_eq!(draft.index_named("L7").map(|index| draft.index_statistics(index.id)), Some((1, 1)));
     for number in (0..COUNT).step_by(2) {
         draft
@@ -483,7 +485,7 @@ fn a_large_snapshot_is_fully_loaded_or_rejected_by_either_thread() {
 
 #[test]
 fn the_maximum_index_id_is_rejected() {
-    let mut draft = prepared();
+    let mut draft = initial_draft();
     let first = draft.indexes().next().expect("an index").clone();
     let last = IndexDefinition { id: IndexId(u32::MAX), name: Arc::from("last"), ..first };
     assert!(matches!(draft.apply(&Effect::CreateIndex(last)), Err(ApplyError::Inconsistent(_))));

@@ -86,10 +86,10 @@ proptest! {
     #[test]
     fn a_build_follows_any_branch(kind in kinds(), branches in vec((0..9_usize, vec(effects(), 0..80), 0..9_usize), 1..6)) {
         let mut versions = vec![populating(Some(kind))];
-        for (parent, effects, followed) in branches {
+        for (parent, effects, is_followed) in branches {
             let mut draft = versions[parent % versions.len()].clone();
             effects.iter().for_each(|effect| drop(draft.apply(effect)));
-            let round = draft.population(INDEX).unwrap().run_round(&versions[followed % versions.len()], &|| true);
+            let round = draft.population(INDEX).unwrap().run_round(&versions[is_followed % versions.len()], &|| true);
             prop_assert_eq!(round.unwrap(), BuildRound::Done);
             let installed = draft.with_index(INDEX);
             prop_assert!(!installed.is_populating(INDEX) && installed.fingerprint() == draft.fingerprint());
@@ -128,15 +128,15 @@ fn a_rebased_draft_equals_the_log_order() {
     let (mut start, rebased) = (populating(None), std::cell::Cell::new(0));
     start.apply_uncommitted(&create(NODES, NODES)).unwrap();
     let steps = || vec((0..2_u64, 0..7_u64), 0..4);
-    proptest!(ProptestConfig::with_cases(3_000), |(own in steps(), others in steps(), rewrites in 0..3)| {
+    proptest!(ProptestConfig::with_cases(3_000), |(ours in steps(), others in steps(), rewrites in 0..3)| {
         // The head need not descend from the base: it may have been built from other effects.
         let (mut base, mut head) = (start.clone(), start.clone());
         (0..rewrites).for_each(|_| base.apply(&Effect::SetNodeProperty { id: NodeId(9), key: KEY, value: value(9) }).unwrap());
         let mut draft = base.clone();
-        let (own, between) = (change(&mut draft, 0, &own), change(&mut head, 1, &others));
+        let (ours, between) = (change(&mut draft, 0, &ours), change(&mut head, 1, &others));
         if let Some(merged) = draft.rebased(&base, &head, between.iter()) {
             rebased.set(rebased.get() + 1);
-            own.iter().try_for_each(|effect| head.apply(effect))?;
+            ours.iter().try_for_each(|effect| head.apply(effect))?;
             prop_assert_eq!(merged.fingerprint(), head.fingerprint());
         }
     });
@@ -162,7 +162,7 @@ fn an_interrupted_round_leaves_no_content() {
     let (draft, calls) = (populating(Some(IndexKind::Text)), std::cell::Cell::new(0));
     let build = draft.population(INDEX).unwrap();
     let round = build.run_round(&draft, &|| calls.replace(calls.get() + 1) != 20);
-    assert_eq!((round.unwrap(), build.is_close_to(&draft)), (BuildRound::Interrupted, false));
+    assert_eq!((round.unwrap(), build.is_caught_up(&draft)), (BuildRound::Interrupted, false));
     assert!(build.progress() > 0.0);
 }
 
@@ -199,22 +199,22 @@ fn a_rescan_reserves_the_current_size_of_the_index() {
     build.run_round(&draft, &|| true).unwrap();
     for scan in 1..3 {
         (scan * NODES..(scan + 1) * NODES).for_each(|id| draft.apply(&create(id, id)).unwrap());
-        let during = std::cell::Cell::new(0);
+        let observed = std::cell::Cell::new(0);
         build
             .run_round(&draft, &|| {
-                during.set(held.load(Ordering::Relaxed));
+                observed.set(held.load(Ordering::Relaxed));
                 true
             })
             .unwrap();
         let needed = draft.index_growth_bytes(&Effect::CreateIndex(build.index().unwrap().clone()));
-        assert_eq!((during.get(), held.load(Ordering::Relaxed)), (needed, 0));
+        assert_eq!((observed.get(), held.load(Ordering::Relaxed)), (needed, 0));
     }
 }
 
 #[test]
 fn a_draft_is_rebased_over_tokens_and_does_not_undo_them() {
     let mut base = populating(Some(IndexKind::Range));
-    base.keep_undo_log(usize::MAX, samyama_graph::encode_effect);
+    base.enable_undo_log(usize::MAX, samyama_graph::encode_effect);
     let first = base.token_counts().2;
     let tokens = [0, 1, 2, 3].map(|n| Effect::CreateToken {
         kind: TokenKind::PropertyKey,
@@ -226,7 +226,7 @@ fn a_draft_is_rebased_over_tokens_and_does_not_undo_them() {
     for effect in [&nodes[0], &tokens[0], &nodes[1], &tokens[1], &nodes[2]] {
         draft.apply(effect).unwrap();
     }
-    // Two tokens are its own, one is adopted, and one is created later.
+    // The draft creates two tokens and adopts one. The last is created later.
     tokens[..3].iter().for_each(|token| head.apply(token).unwrap());
     base.adopt_tokens(&head);
     draft.adopt_tokens(&head);

@@ -19,7 +19,7 @@ pub enum ColumnType {
 }
 
 impl ColumnType {
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         NAMES.iter().find(|entry| entry.0 == name).map(|entry| entry.1)
     }
 

@@ -73,7 +73,7 @@ impl Encoder {
         let labels: Vec<Vec<_>> =
             rows.names.iter().map(|ids| ids.iter().copied().map(LabelId).collect()).collect();
         let (mut properties, mut keys) = (Vec::new(), Vec::new());
-        rows.each(|row| {
+        rows.process(|row| {
             let node = next_id(self.snapshot.counts().0)?;
             rows.read_properties(row, &mut properties)?;
             keys.clear();
@@ -97,7 +97,7 @@ impl Encoder {
     pub fn add_relationships(&mut self, rows: &EncodedRows<'_>) -> RejectedRows {
         let found = [0, 1].map(|side| self.find_all(&rows.keys[side], rows.count));
         let mut properties = Vec::new();
-        rows.each(|row| {
+        rows.process(|row| {
             next_id(self.snapshot.counts().1)?;
             let node = |side: usize| match found[side][row] {
                 keys::MISSING => {
@@ -148,7 +148,7 @@ fn not_found(column: &Column<'_>, row: usize, subject: &str) -> String {
 }
 
 impl EncodedRows<'_> {
-    fn each(&self, mut add: impl FnMut(usize) -> Result<(), RejectReason>) -> RejectedRows {
+    fn process(&self, mut add: impl FnMut(usize) -> Result<(), RejectReason>) -> RejectedRows {
         (0..self.count).filter_map(|row| Some((row, add(row).err()?))).collect()
     }
 

@@ -21,32 +21,32 @@ pub fn digits(cell: &[u8]) -> Option<i64> {
 #[inline]
 pub fn integer(cell: &[u8]) -> Result<i64, String> {
     let number = digits(cell).or_else(|| str::from_utf8(cell).ok()?.trim().parse().ok());
-    number.ok_or_else(|| unreadable(cell, "a 64-bit integer"))
+    number.ok_or_else(|| parse_error(cell, "a 64-bit integer"))
 }
 
 #[cold]
-fn unreadable(cell: &[u8], what: &str) -> String {
-    format!("'{:.100}' is not {what}", String::from_utf8_lossy(cell))
+fn parse_error(cell: &[u8], expected: &str) -> String {
+    format!("'{:.100}' is not {expected}", String::from_utf8_lossy(cell))
 }
 
 /// `default` is the default time zone or coordinate system.
 pub fn value(cell: &[u8], kind: ColumnType, default: Option<&str>) -> Result<Value, String> {
-    let text = || str::from_utf8(cell).map_err(|_| unreadable(cell, "UTF-8"));
+    let text = || str::from_utf8(cell).map_err(|_| parse_error(cell, "UTF-8"));
     match kind {
         ColumnType::String => text().map(Value::from),
         ColumnType::Bytes => Ok(Value::Bytes(cell.into())),
         _ if cell.is_empty() => Ok(Value::Null),
         ColumnType::Integer => integer(cell).map(Value::Integer),
         ColumnType::Float => {
-            text()?.trim().parse().map(Value::Float).map_err(|_| unreadable(cell, "a number"))
+            text()?.trim().parse().map(Value::Float).map_err(|_| parse_error(cell, "a number"))
         }
         ColumnType::Boolean => match cell.trim_ascii() {
             word if word.eq_ignore_ascii_case(b"true") => Ok(true.into()),
             word if word.eq_ignore_ascii_case(b"false") => Ok(false.into()),
-            _ => Err(unreadable(cell, "true or false")),
+            _ => Err(parse_error(cell, "true or false")),
         },
         ColumnType::Point => {
-            let mut map = map(text()?).ok_or_else(|| unreadable(cell, "a point such as {x: 1, y: 2}"))?;
+            let mut map = map(text()?).ok_or_else(|| parse_error(cell, "a point such as {x: 1, y: 2}"))?;
             if let Some(crs) = default.filter(|_| !map.contains_key("crs")) {
                 map.insert("crs".into(), crs.into());
             }

@@ -37,38 +37,38 @@ pub const PROCEDURES: &[Native] = &[
     },
 ];
 
-pub fn nodes_in(given: &Value, context: &dyn ProcedureContext) -> Result<Vec<NodeId>, ExecError> {
+pub fn nodes_in(argument: &Value, context: &dyn ProcedureContext) -> Result<Vec<NodeId>, ExecError> {
     let find = |id| {
         context.graph_for(Read::Node(NodeId(id))).node_exists(NodeId(id)).then_some(Value::Node(NodeId(id)))
     };
     let id = |node| if let Value::Node(id) = node { Some(id) } else { None };
-    Ok(found(given, "node", find, context)?.into_iter().filter_map(id).collect())
+    Ok(found(argument, "node", find, context)?.into_iter().filter_map(id).collect())
 }
 
 fn found(
-    given: &Value,
+    argument: &Value,
     kind: &str,
     find: impl Fn(u64) -> Option<Value>,
     context: &dyn ProcedureContext,
 ) -> Result<Vec<Value>, ExecError> {
     let uuid = &context.caller().resources.database_uuid;
-    let resolve = |given: &Value| {
-        let entity = match given {
+    let resolve = |argument: &Value| {
+        let entity = match argument {
             Value::Node(NodeId(id)) | Value::Relationship(RelationshipId(id)) => {
-                find(*id).filter(|own| own == given)
+                find(*id).filter(|candidate| candidate == argument)
             }
             Value::Integer(id) => u64::try_from(*id).ok().and_then(&find),
             Value::String(text) => {
                 let entity = text.rsplit(':').next().and_then(|id| id.parse().ok()).and_then(&find);
-                entity.filter(|own| element_id(own, uuid).as_ref() == Some(given))
+                entity.filter(|candidate| element_id(candidate, uuid).as_ref() == Some(argument))
             }
             _ => None,
         };
         entity.ok_or_else(|| {
-            failed(context, &format!("{} is not a {kind} in the graph or the id of one", excerpt(given)))
+            failed(context, &format!("{} is not a {kind} in the graph or the id of one", excerpt(argument)))
         })
     };
-    match given {
+    match argument {
         Value::Null => Ok(Vec::new()),
         Value::List(items) => {
             context.ensure_memory(ITEM_BYTES * items.len())?;

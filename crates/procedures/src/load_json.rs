@@ -7,7 +7,7 @@ use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Map, Value};
 
 use crate::exchange::import::read_all;
-use crate::native::{Native, Opened, failed, rows};
+use crate::native::{Native, OpenResult, failed, rows};
 
 pub const PROCEDURES: &[Native] = &[Native {
     signature: "apoc.load.json(urlOrKeyOrBinary :: STRING, path = '' :: STRING, config = \
@@ -18,17 +18,17 @@ pub const PROCEDURES: &[Native] = &[Native {
     ..Native::read(load)
 }];
 
-fn load(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn load(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let [Value::String(url), path, _] = arguments else {
-        let what = "apoc.load.json takes a URL as a String";
-        return Err(ExecError::type_error("InvalidArgumentValue", what));
+        let message = "apoc.load.json takes a URL as a String";
+        return Err(ExecError::type_error("InvalidArgumentValue", message));
     };
     if !matches!(path, Value::Null)
         && !matches!(path, Value::String(path) if path.is_empty() || **path == *"$")
     {
-        let what = "apoc.load.json does not support JSON paths: select the data after YIELD, as in UNWIND \
+        let message = "apoc.load.json does not support JSON paths: select the data after YIELD, as in UNWIND \
              value.items AS item";
-        return Err(ExecError::argument_error("InvalidArgumentValue", what));
+        return Err(ExecError::argument_error("InvalidArgumentValue", message));
     }
     let text = read_all(context.open_file(url), context)?;
     context.ensure_memory(parsed_bytes(&text))?;

@@ -3,7 +3,7 @@
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, Value};
 
-use crate::native::{Native, Opened, rows};
+use crate::native::{Native, OpenResult, rows};
 
 pub const PROCEDURES: &[Native] = &[
     Native {
@@ -23,7 +23,7 @@ pub const PROCEDURES: &[Native] = &[
     },
 ];
 
-fn lock(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn lock(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     for argument in arguments {
         let Value::List(entities) = argument else { continue };
         for entity in entities.iter() {

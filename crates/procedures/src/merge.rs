@@ -13,7 +13,7 @@ use samyama_exec::{Entity, ExecError, Lookup, Read, Side};
 use samyama_graph::compare::equals;
 use samyama_graph::{Direction, EntityKind, IndexRange, KeyId, LabelId, Map, NodeId, RelationshipId, Value};
 
-use crate::native::{Native, Opened, rows};
+use crate::native::{Native, OpenResult, rows};
 
 pub const PROCEDURES: &[Native] = &[
     Native {
@@ -46,31 +46,31 @@ pub const PROCEDURES: &[Native] = &[
     },
 ];
 
-fn wrong(what: &str, value: &Value) -> ExecError {
-    ExecError::type_error("InvalidArgumentValue", format!("expected {what}, got {}", value.type_name()))
+fn type_error(expected: &str, value: &Value) -> ExecError {
+    ExecError::type_error("InvalidArgumentValue", format!("expected {expected}, got {}", value.type_name()))
 }
 
 fn map(value: &Value) -> Result<Map, ExecError> {
     match value {
         Value::Null => Ok(Map::new()),
         Value::Map(map) => Ok((**map).clone()),
-        other => Err(wrong("a Map of properties", other)),
+        other => Err(type_error("a Map of properties", other)),
     }
 }
 
 /// Returns the identifying properties. A null among them is an error.
-fn identifying(value: &Value) -> Result<Map, ExecError> {
+fn identifying_properties(value: &Value) -> Result<Map, ExecError> {
     let map = map(value)?;
     if let Some((key, _)) = map.iter().find(|(_, value)| value.is_null()) {
-        let what = format!("Cannot merge using null as the value of the identifying property `{key}`");
-        return Err(ExecError::semantic_error("MergeReadOwnWrites", what));
+        let message = format!("Cannot merge using null as the value of the identifying property `{key}`");
+        return Err(ExecError::semantic_error("MergeReadOwnWrites", message));
     }
     Ok(map)
 }
 
 /// Returns the identifying properties together with those that are only set on a new entity.
-fn merge_maps(ident: &Map, more: &Map) -> Map {
-    Map::from_pairs(ident.iter().chain(more.iter()).map(|(key, value)| (Arc::clone(key), value.clone())))
+fn merge_maps(ident: &Map, extra: &Map) -> Map {
+    Map::from_pairs(ident.iter().chain(extra.iter()).map(|(key, value)| (Arc::clone(key), value.clone())))
 }
 
 fn wrong_argument_count() -> ExecError {
@@ -78,9 +78,9 @@ fn wrong_argument_count() -> ExecError {
 }
 
 /// `apoc.merge.node`: returns the nodes that match, or creates one.
-fn merge_node(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn merge_node(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let [labels, ident, on_create, on_match] = arguments else { return Err(wrong_argument_count()) };
-    let (labels, ident) = (names_in(labels)?, identifying(ident)?);
+    let (labels, ident) = (names_in(labels)?, identifying_properties(ident)?);
     let distinct = Vec::from_iter(BTreeSet::from_iter(labels.iter().cloned()));
     let mut found = find_nodes(&distinct, &ident, context)?;
     if found.is_empty() {
@@ -105,7 +105,7 @@ fn find_nodes(
     let keys: Option<Vec<(KeyId, &Value)>> =
         ident.iter().map(|(key, value)| Some((graph.property_key(key)?, value))).collect();
     let indexed =
-        ids.as_ref().zip(keys.as_ref()).map_or(Ok(None), |(ids, keys)| by_index(context, ids, keys))?;
+        ids.as_ref().zip(keys.as_ref()).map_or(Ok(None), |(ids, keys)| find_by_index(context, ids, keys))?;
     let is_scan = indexed.is_none();
     let (candidates, read) = match indexed {
         Some(found) => found,
@@ -146,7 +146,7 @@ fn find_nodes(
 
 /// Searches the first index whose keys are all given. Returns the nodes and the read for the read set, or
 /// None if there is no such index.
-fn by_index(
+fn find_by_index(
     context: &dyn ProcedureContext,
     labels: &[LabelId],
     keys: &[(KeyId, &Value)],
@@ -156,8 +156,9 @@ fn by_index(
         graph.seekable_indexes_on(EntityKind::Node(*label)).map(move |index| (*label, index))
     });
     for (label, index) in on_labels {
-        let value =
-            |key: &KeyId| keys.iter().find(|(given, _)| given == key).map(|(_, value)| (*value).clone());
+        let value = |key: &KeyId| {
+            keys.iter().find(|(candidate, _)| candidate == key).map(|(_, value)| (*value).clone())
+        };
         let values: Option<Vec<Value>> = index.keys.iter().map(value).collect();
         let Some(equal) = values else { continue };
         let range = IndexRange { equal, ..IndexRange::default() };
@@ -171,15 +172,15 @@ fn by_index(
 }
 
 fn node(value: &Value) -> Result<NodeId, ExecError> {
-    if let Value::Node(id) = value { Ok(*id) } else { Err(wrong("a Node", value)) }
+    if let Value::Node(id) = value { Ok(*id) } else { Err(type_error("a Node", value)) }
 }
 
 /// `apoc.merge.relationship`: returns the matching relationships between two nodes, or creates one.
-fn merge_relationship(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn merge_relationship(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let [start, kind, ident, on_create, end, on_match] = arguments else {
         return Err(wrong_argument_count());
     };
-    let (start, end, ident) = (node(start)?, node(end)?, identifying(ident)?);
+    let (start, end, ident) = (node(start)?, node(end)?, identifying_properties(ident)?);
     let kind = names_in(kind)?;
     let [kind] = &kind[..] else {
         return Err(ExecError::type_error(
@@ -232,7 +233,7 @@ fn find_relationships(
 }
 
 /// `apoc.create.addLabels`: adds labels to nodes and returns the nodes.
-fn create_labels(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn create_labels(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let [nodes, labels] = arguments else { return Err(wrong_argument_count()) };
     let labels = names_in(labels)?;
     let ids = crate::entities::nodes_in(nodes, context)?;
@@ -243,9 +244,9 @@ fn create_labels(arguments: &[Value], context: &mut dyn ProcedureContext) -> Ope
 }
 
 /// `db.create.setNodeVectorProperty` and `setRelationshipVectorProperty`, which round the numbers to 32 bits.
-fn set_vector(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn set_vector(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let [entity, key, vector] = arguments else { return Err(wrong_argument_count()) };
-    let Value::String(key) = key else { return Err(wrong("a property name", key)) };
+    let Value::String(key) = key else { return Err(type_error("a property name", key)) };
     if entity.is_null() {
         return rows(Vec::new());
     }

@@ -9,7 +9,7 @@ use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read};
 use samyama_graph::{Map, Value};
 
-use crate::native::{Native, Opened, failed, rows};
+use crate::native::{Native, OpenResult, failed, rows};
 
 pub const PROCEDURES: &[Native] = &[Native {
     signature: "apoc.refactor.mergeNodes(nodes :: LIST<NODE>, config = {} :: MAP) :: (node :: NODE)",
@@ -74,8 +74,8 @@ impl MergeOptions {
                     options.policy = Some(Policy::Combine)
                 }
                 ("properties", other) => {
-                    let given = excerpt(other);
-                    return Err(format!("`properties` must be discard, overwrite or combine, got {given}"));
+                    let actual = excerpt(other);
+                    return Err(format!("`properties` must be discard, overwrite or combine, got {actual}"));
                 }
                 ("mergeRels", Value::Boolean(merges)) => options.merges_relationships = *merges,
                 ("mergeRels", _) => return Err("`mergeRels` must be true or false".into()),
@@ -102,7 +102,7 @@ fn as_list(value: &Value) -> &[Value] {
     if let Value::List(items) = value { items } else { std::slice::from_ref(value) }
 }
 
-fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let options = MergeOptions::read(&arguments[1]);
     let options = options
         .map_err(|reason| ExecError::call_failed("procedure", &context.declaration().name, &reason))?;
@@ -116,7 +116,7 @@ fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opene
     for node in as_list(&arguments[0]) {
         match node {
             Value::Node(id) if id.as_label().is_none() && seen.insert(*id) => {
-                // As in APOC, a node that an earlier row has merged away is left out, unless it is to be kept.
+                // As in APOC, skip a node merged by an earlier row, unless it is the survivor.
                 if context.graph_for(Read::Node(*id)).node_exists(*id) {
                     nodes.push(node.clone());
                 } else if nodes.is_empty() {
@@ -138,8 +138,8 @@ fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opene
         merge(&nodes, options.policy.unwrap_or(Policy::Overwrite), context)?;
         context.add_labels(*id, &labels)?;
         if options.merges_relationships {
-            for same in run(PARALLEL_RELATIONSHIPS, &[("node", node), ("loops", &loops)], context)? {
-                merge(as_list(&same), options.policy.unwrap_or(Policy::Combine), context)?;
+            for duplicates in run(PARALLEL_RELATIONSHIPS, &[("node", node), ("loops", &loops)], context)? {
+                merge(as_list(&duplicates), options.policy.unwrap_or(Policy::Combine), context)?;
             }
         }
     }
@@ -148,11 +148,11 @@ fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opene
 
 /// Merges all properties into the first entity and deletes the rest.
 fn merge(entities: &[Value], policy: Policy, context: &mut dyn ProcedureContext) -> Result<(), ExecError> {
-    let [kept, others @ ..] = entities else { return Ok(()) };
-    let (own, mut changes) = (properties(kept, context)?, BTreeMap::new());
+    let [survivor, others @ ..] = entities else { return Ok(()) };
+    let (current, mut changes) = (properties(survivor, context)?, BTreeMap::new());
     for other in others {
         for (key, value) in properties(other, context)?.iter() {
-            let merged = match (changes.get(key).or(own.get(key)), policy) {
+            let merged = match (changes.get(key).or(current.get(key)), policy) {
                 (None, _) | (_, Policy::Overwrite) => value.clone(),
                 (Some(_), Policy::Discard) => continue,
                 (Some(old), Policy::Combine) => {
@@ -164,7 +164,7 @@ fn merge(entities: &[Value], policy: Policy, context: &mut dyn ProcedureContext)
         }
     }
     let parameters = [
-        ("kept", kept),
+        ("kept", survivor),
         ("others", &others.to_vec().into()),
         ("properties", &Map::from_pairs(changes).into()),
     ];

@@ -8,10 +8,10 @@ use samyama_exec::procedure::{
 use samyama_graph::{Action, Value};
 
 /// The result of beginning a call.
-pub type Opened = Result<Box<dyn RowCursor>, ExecError>;
+pub type OpenResult = Result<Box<dyn RowCursor>, ExecError>;
 
 /// See [`Procedure::open`].
-pub type OpenFn = fn(&[Value], &mut dyn ProcedureContext) -> Opened;
+pub type OpenFn = fn(&[Value], &mut dyn ProcedureContext) -> OpenResult;
 
 pub type Native = NativeDefinition<OpenFn>;
 
@@ -56,7 +56,7 @@ impl<F: Copy> NativeDefinition<F> {
     }
 
     /// # Panics
-    /// The signature has another form than the one that is described. No node starts then, so every test fails.
+    /// The signature is malformed. This prevents startup, so any test catches it.
     pub fn to_procedure(&self) -> NativeProcedure<F> {
         let parsed = self.signature.strip_suffix(')').and_then(|text| text.split_once('(')).and_then(
             |(name, rest)| {
@@ -121,13 +121,13 @@ impl Procedure for NativeProcedure<OpenFn> {
         &self.declaration
     }
 
-    fn open(&self, arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    fn open(&self, arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
         self.function_for(arguments, context)?(arguments, context)
     }
 }
 
 /// Returns a cursor over materialized rows.
-pub fn rows(rows: ProcedureRows) -> Opened {
+pub fn rows(rows: ProcedureRows) -> OpenResult {
     Ok(Box::new(rows))
 }
 

@@ -11,13 +11,13 @@ use samyama_graph::{Map, Value};
 pub struct OptionMap {
     procedure: String,
     unread: Map,
-    known: Vec<&'static str>,
+    valid_keys: Vec<&'static str>,
 }
 
 impl OptionMap {
     pub fn new(config: &Value, context: &dyn ProcedureContext) -> Self {
         let unread = if let Value::Map(map) = config { Map::clone(map) } else { Map::new() };
-        Self { procedure: context.declaration().name.clone(), unread, known: Vec::new() }
+        Self { procedure: context.declaration().name.clone(), unread, valid_keys: Vec::new() }
     }
 
     fn reject(&self, reason: &str) -> ExecError {
@@ -31,10 +31,10 @@ impl OptionMap {
         expected: &str,
         convert: impl FnOnce(&Value) -> Option<T>,
     ) -> Result<Option<T>, ExecError> {
-        self.known.push(key);
+        self.valid_keys.push(key);
         let Some(value) = self.unread.remove(key).filter(|value| !value.is_null()) else { return Ok(None) };
-        let wrong = || self.reject(&format!("`{key}` must be {expected}, got {:.100}", excerpt(&value)));
-        convert(&value).map(Some).ok_or_else(wrong)
+        let invalid = || self.reject(&format!("`{key}` must be {expected}, got {:.100}", excerpt(&value)));
+        convert(&value).map(Some).ok_or_else(invalid)
     }
 
     pub fn flag(&mut self, key: &'static str, default: bool) -> Result<bool, ExecError> {
@@ -82,8 +82,8 @@ impl OptionMap {
     pub fn choice<T: Copy>(&mut self, key: &'static str, choices: &[(&str, T)]) -> Result<T, ExecError> {
         let names: Vec<_> = choices.iter().map(|(name, _)| format!("'{name}'")).collect();
         let convert = |value: &Value| {
-            let given = string_of(value)?;
-            choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(&given)).map(|(_, choice)| *choice)
+            let selected = string_of(value)?;
+            choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(&selected)).map(|(_, choice)| *choice)
         };
         Ok(self.read(key, &names.join(" or "), convert)?.unwrap_or(choices[0].1))
     }
@@ -93,7 +93,7 @@ impl OptionMap {
         match self.unread.iter().next() {
             Some((key, _)) => Err(self.reject(&format!(
                 "`{key:.100}` is not supported here. Valid keys are {}",
-                self.known.join(", ")
+                self.valid_keys.join(", ")
             ))),
             None => Ok(()),
         }
@@ -113,7 +113,11 @@ mod tests {
     use super::*;
 
     fn options(key: &str, value: Value) -> OptionMap {
-        OptionMap { procedure: "p".into(), unread: Map::from_pairs([(key.into(), value)]), known: Vec::new() }
+        OptionMap {
+            procedure: "p".into(),
+            unread: Map::from_pairs([(key.into(), value)]),
+            valid_keys: Vec::new(),
+        }
     }
 
     #[test]
@@ -125,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_count_is_a_positive_whole_number() {
+    fn a_count_is_a_positive_integer() {
         let values =
             [Value::Integer(2), Value::Float(2.0), Value::Null, Value::Float(2.5), Value::Integer(0)];
         let counts = values.map(|value| options("n", value).count("n", 9).ok());

@@ -8,7 +8,7 @@ use samyama_exec::procedure::{
 use samyama_exec::{CompiledText, ExecError};
 use samyama_graph::{Map, Value};
 
-use crate::native::{Native, OpenFn, Opened, failed, rows};
+use crate::native::{Native, OpenFn, OpenResult, failed, rows};
 
 pub const PROCEDURES: &[Native] = &[
     Native {
@@ -61,7 +61,7 @@ const fn runs(mode: ProcedureMode, open: OpenFn) -> Native {
     Native { mode, runs_query: true, ..Native::read(open) }
 }
 
-fn run(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn run(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let query = compile(&arguments[0], &arguments[1], context)?;
     if query.fields.is_empty() {
         context.fetch_all(&query)?;
@@ -70,11 +70,11 @@ fn run(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     Ok(Box::new(RowsAsMaps { rows: context.query(&query)?, columns: query.fields }))
 }
 
-fn when(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn when(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     case(&[arguments[..2].to_vec().into(), arguments[2].clone(), arguments[3].clone()], context)
 }
 
-fn case(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn case(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let Value::List(conditionals) = &arguments[0] else {
         return Err(failed(context, "`conditionals` must not be null"));
     };
@@ -92,7 +92,7 @@ fn case(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     run(&[text.clone(), arguments[2].clone()], context)
 }
 
-fn first_column(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn first_column(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let query = compile(&arguments[0], &arguments[1], context)?;
     let all = context.fetch_all(&query)?;
     rows(all.into_iter().filter_map(|row| Some(vec![row.into_iter().next()?])).collect())
@@ -107,11 +107,11 @@ fn compile(
         (Value::String(text), Value::Map(parameters)) => (text, Arc::clone(parameters)),
         (Value::String(text), Value::Null) => (text, Arc::default()),
         _ => {
-            let what = format!(
+            let message = format!(
                 "{} takes a query as a String and its parameters as a Map",
                 context.declaration().name
             );
-            return Err(ExecError::type_error("InvalidArgumentValue", what));
+            return Err(ExecError::type_error("InvalidArgumentValue", message));
         }
     };
     // A name occurs twice, and quoting can make it six times as long. Up to four copies of the query exist at once.
@@ -163,7 +163,7 @@ impl Procedure for NamedQuery {
         &self.declaration
     }
 
-    fn open(&self, arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    fn open(&self, arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
         let names = self.declaration.arguments.iter().map(|argument| Arc::clone(&argument.name));
         let query =
             context.compile(&self.query, &Arc::new(Map::from_pairs(names.zip(arguments.iter().cloned()))))?;

@@ -1,4 +1,4 @@
-//! Lists indexes and constraints. `python/samyama/_engine/admin/schema.py` makes the rows of SHOW from them.
+//! Lists indexes and constraints. `python/samyama/_engine/admin/schema.py` builds the SHOW output from them.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use samyama_graph::{
     Value,
 };
 
-use crate::native::{Native, Opened, rows};
+use crate::native::{Native, OpenResult, rows};
 
 pub const PROCEDURES: &[Native] = &[
     Native {
@@ -29,7 +29,13 @@ pub const PROCEDURES: &[Native] = &[
 ];
 
 /// Returns the columns that indexes and constraints have in common.
-fn described(graph: &Graph, name: &str, kind: &str, entities: &[EntityKind], keys: &[KeyId]) -> Vec<Value> {
+fn common_columns(
+    graph: &Graph,
+    name: &str,
+    kind: &str,
+    entities: &[EntityKind],
+    keys: &[KeyId],
+) -> Vec<Value> {
     let label = |entity: &EntityKind| match *entity {
         EntityKind::Node(label) => Value::String(Arc::clone(graph.label_name(label))),
         EntityKind::Relationship(type_id) => Value::String(Arc::clone(graph.relationship_type_name(type_id))),
@@ -41,11 +47,11 @@ fn described(graph: &Graph, name: &str, kind: &str, entities: &[EntityKind], key
     vec![name.into(), kind.into(), entity_type.into(), labels.into(), keys.into()]
 }
 
-fn indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let graph = context.graph_for(Read::Schema);
     let row = |index: &IndexDefinition, progress: f64, is_populating: bool| {
         let entities: Vec<_> = index.entities().collect();
-        let mut row = described(graph, &index.name, kind_name(&index.kind), &entities, &index.keys);
+        let mut row = common_columns(graph, &index.name, kind_name(&index.kind), &entities, &index.keys);
         row.extend([Value::Integer(index.id.0.into()), Value::Float(progress), is_populating.into()]);
         row.extend([provider(&index.kind).into(), index.owner.clone().map_or(Value::Null, Value::String)]);
         row.extend(match &index.kind {
@@ -77,10 +83,10 @@ fn indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     rows(committed.chain(uncommitted).collect())
 }
 
-fn constraints(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn constraints(_: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let graph = context.graph_for(Read::Schema);
     let row = |constraint: &ConstraintDefinition| {
-        let mut row = described(
+        let mut row = common_columns(
             graph,
             &constraint.name,
             constraint_kind(constraint),

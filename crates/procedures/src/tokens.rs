@@ -6,7 +6,7 @@ use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{Read, schema_graph};
 use samyama_graph::{Direction, KeyId, LabelId, TypeId, Value};
 
-use crate::native::{Native, Opened, rows};
+use crate::native::{Native, OpenResult, rows};
 
 pub const PROCEDURES: &[Native] = &[
     Native {
@@ -35,11 +35,11 @@ pub const PROCEDURES: &[Native] = &[
     },
 ];
 
-fn names<'a>(names: impl Iterator<Item = &'a Arc<str>>) -> Opened {
+fn names<'a>(names: impl Iterator<Item = &'a Arc<str>>) -> OpenResult {
     rows(names.map(|name| vec![Value::String(Arc::clone(name))]).collect())
 }
 
-fn labels(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn labels(_: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     context.check_before_count()?;
     context.graph_for(Read::LabelChanges(None));
     let graph = context.graph_for(Read::AllNodes);
@@ -47,27 +47,27 @@ fn labels(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     names(ids.filter(|id| graph.label_count(*id) > 0).map(|id| graph.label_name(id)))
 }
 
-fn relationship_types(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn relationship_types(_: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     context.check_before_count()?;
     let graph = context.graph_for(Read::RelationshipType(None));
     let ids = (0..graph.token_counts().1).map(|id| TypeId(id as u16));
     names(ids.filter(|id| graph.type_count(*id) > 0).map(|id| graph.relationship_type_name(id)))
 }
 
-fn property_keys(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn property_keys(_: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let graph = context.graph_for(Read::Names);
-    let ids = (0..graph.token_counts().2).map(KeyId).filter(|key| graph.shows_property_key(*key));
+    let ids = (0..graph.token_counts().2).map(KeyId).filter(|key| graph.is_key_visible(*key));
     names(ids.map(|id| graph.property_key_name(id)))
 }
 
-fn visualization(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn visualization(_: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let (nodes, relationships) = schema_graph::parts(context)?;
     rows(vec![vec![nodes, relationships]])
 }
 
 /// Returns a row for each label and each type that is in use, with null for the other. A row with both has the numbers of the
 /// relationships that start and that end at nodes with the label.
-fn counts(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn counts(_: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     context.check_before_count()?;
     let graph = context.graph();
     let (labels, types, _) = graph.token_counts();
@@ -75,8 +75,9 @@ fn counts(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let type_name = |id| Value::String(Arc::clone(graph.relationship_type_name(id)));
     let types: Vec<_> =
         (0..types).map(|id| TypeId(id as u16)).filter(|id| graph.type_count(*id) > 0).collect();
-    let of_type = |id: &TypeId| vec![Value::Null, type_name(*id), number(graph.type_count(*id)), Value::Null];
-    let mut found: Vec<_> = types.iter().map(of_type).collect();
+    let type_row =
+        |id: &TypeId| vec![Value::Null, type_name(*id), number(graph.type_count(*id)), Value::Null];
+    let mut found: Vec<_> = types.iter().map(type_row).collect();
     for label in (0..labels).map(|id| LabelId(id as u16)).filter(|id| graph.label_count(*id) > 0) {
         context.check()?;
         let name = Value::String(Arc::clone(graph.label_name(label)));

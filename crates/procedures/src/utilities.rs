@@ -7,7 +7,7 @@ use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read};
 use samyama_graph::{Action, ReadScope, Requirement, Value};
 
-use crate::native::{Native, Opened, rows};
+use crate::native::{Native, OpenResult, rows};
 
 pub const PROCEDURES: &[Native] = &[
     Native {
@@ -42,11 +42,11 @@ pub const PROCEDURES: &[Native] = &[
     },
 ];
 
-fn virtual_relationship(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn virtual_relationship(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     rows(vec![vec![context.call_function("apoc.create.vrelationship", arguments)?]])
 }
 
-fn sleep(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn sleep(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let [Value::Integer(time_ms)] = arguments else {
         return Err(ExecError::type_error(
             "InvalidArgumentValue",
@@ -57,24 +57,24 @@ fn sleep(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     rows(Vec::new())
 }
 
-fn fail_if(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn fail_if(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     validate("procedure", &context.declaration().name, arguments)?;
     rows(Vec::new())
 }
 
-fn sees_everything(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn sees_everything(_: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let security = context.caller().security;
-    let everything = !security.was_restricted && !context.graph_for(Read::Names).is_restricted();
+    let is_unrestricted = !security.was_restricted && !context.graph_for(Read::Names).is_restricted();
     let scope = match security.read_scope() {
         _ if security.has_scope_changed => Value::Null,
         ReadScope::Everything => "everything".into(),
         ReadScope::Restricted(hash) | ReadScope::Exact(hash) => format!("{hash:032x}").into(),
     };
-    rows(vec![vec![everything.into(), scope]])
+    rows(vec![vec![is_unrestricted.into(), scope]])
 }
 
 /// Returns the name of a function or procedure, or no row if the user may not call it.
-fn if_executable(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn if_executable(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let [Value::String(kind), Value::String(name)] = arguments else { return rows(Vec::new()) };
     let named = |action| Requirement { action, name: name.clone() };
     let needed = match context.caller().resources.procedure(name) {
@@ -86,6 +86,6 @@ fn if_executable(arguments: &[Value], context: &mut dyn ProcedureContext) -> Ope
         _ if name.starts_with("apoc.") || name.starts_with("gds.") => vec![named(Action::ExecuteFunction)],
         _ => Vec::new(),
     };
-    let is_allowed = needed.iter().all(|required| context.caller().security.demand(required).is_ok());
+    let is_allowed = needed.iter().all(|required| context.caller().security.require(required).is_ok());
     rows(Vec::from_iter(is_allowed.then(|| vec![arguments[1].clone()])))
 }

@@ -102,7 +102,7 @@ impl ArrayRegion {
 /// The name of an operation, its fields with their types, and the type of its output.
 type OperationSignature = (&'static str, Vec<(&'static str, String)>, String);
 
-/// Returns what `samyama._engine.gds.operations` is generated from.
+/// Returns the signatures from which `samyama._engine.gds.operations` is generated.
 #[pyfunction]
 pub fn algorithm_operations() -> Vec<OperationSignature> {
     OPERATIONS
@@ -127,7 +127,7 @@ impl ProgressGauge {
     }
 }
 
-/// What a user may read. A projection retains its creator's scope.
+/// A user's read access. A projection retains its creator's scope.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct ReadScope(samyama_graph::ReadScope);
 
@@ -179,17 +179,17 @@ pub enum AlgorithmReply {
     List(Vec<AlgorithmReply>),
 }
 
-pub enum Performed {
+pub enum AlgorithmStep {
     Reply(AlgorithmReply),
     /// The procedure returns these rows before it continues.
     Rows(Box<dyn RowCursor>),
 }
 
-fn operand_of(object: &Bound<'_, PyAny>) -> PyResult<Operand> {
+fn to_operand(object: &Bound<'_, PyAny>) -> PyResult<Operand> {
     if let Ok(array) = object.cast::<EngineArray>() {
         Ok(array.get().operand.clone())
     } else if object.is_instance_of::<PyTuple>() {
-        object.try_iter()?.map(|item| operand_of(&item?)).collect::<PyResult<_>>().map(Operand::List)
+        object.try_iter()?.map(|item| to_operand(&item?)).collect::<PyResult<_>>().map(Operand::List)
     } else {
         from_procedure(object).map(Operand::Value)
     }
@@ -199,7 +199,7 @@ impl AlgorithmRequest {
     pub fn from_python(request: &Bound<'_, PyAny>) -> PyResult<Self> {
         let field = |name: &str| request.getattr(name);
         let table = |end| -> PyResult<_> {
-            let columns = field("columns")?.try_iter()?.map(|column| operand_of(&column?));
+            let columns = field("columns")?.try_iter()?.map(|column| to_operand(&column?));
             Ok(TableRows::new(columns.collect::<PyResult<_>>()?, field("first")?.extract()?, end))
         };
         Ok(match request.get_type().name()?.to_str()? {
@@ -207,14 +207,14 @@ impl AlgorithmRequest {
             "IsOnLeader" => Self::IsOnLeader,
             "MayTerminate" => Self::MayTerminate(field("user")?.extract()?),
             "IsYielded" => Self::IsYielded(field("column")?.extract()?),
-            "HasNewNodes" => Self::HasNewNodes(operand_of(&field("ids")?)?),
+            "HasNewNodes" => Self::HasNewNodes(to_operand(&field("ids")?)?),
             "Compute" => {
                 let input = field("operation")?;
                 let name = input.get_type().name()?;
                 let operation = OPERATIONS.iter().find(|operation| name == operation.name);
                 let operation =
                     operation.ok_or_else(|| PyTypeError::new_err(format!("unknown operation {name}")))?;
-                let operands = operation.fields.iter().map(|(name, _)| operand_of(&input.getattr(*name)?));
+                let operands = operation.fields.iter().map(|(name, _)| to_operand(&input.getattr(*name)?));
                 Self::Compute {
                     operation,
                     operands: operands.collect::<PyResult<_>>()?,
@@ -225,7 +225,7 @@ impl AlgorithmRequest {
             }
             "EmitTable" => Self::Emit(Box::new(table(field("end")?.extract()?)?)),
             "EmitPaths" => Self::Emit(Box::new(PathRows::new(
-                operand_of(&field("forest")?)?,
+                to_operand(&field("forest")?)?,
                 field("is_traversal")?.extract()?,
                 field("are_stored")?.extract()?,
             ))),
@@ -234,14 +234,14 @@ impl AlgorithmRequest {
         })
     }
 
-    /// `kept` holds the call arguments that stayed in the engine. They override operands with the same names.
+    /// `retained` holds the call arguments that stayed in the engine. They override operands with the same names.
     pub fn perform(
         self,
-        kept: &[(Arc<str>, Value)],
+        retained: &[(Arc<str>, Value)],
         session: &SessionState,
         context: &mut dyn ProcedureContext,
-    ) -> Result<Performed, ExecError> {
-        Ok(Performed::Reply(match self {
+    ) -> Result<AlgorithmStep, ExecError> {
+        Ok(AlgorithmStep::Reply(match self {
             Self::Caller(catalog) => caller(catalog, session, context)?,
             Self::IsOnLeader => AlgorithmReply::Value(is_on_leader(session, context)?.into()),
             Self::MayTerminate(user) => AlgorithmReply::Value(may_terminate(session, context, &user)?.into()),
@@ -251,14 +251,14 @@ impl AlgorithmRequest {
                 let has_new = last_and_first.is_some_and(|(last, first)| *last >= first.0.cast_signed());
                 AlgorithmReply::Value(has_new.into())
             }
-            Self::Emit(rows) => return Ok(Performed::Rows(rows)),
+            Self::Emit(rows) => return Ok(AlgorithmStep::Rows(rows)),
             Self::Batch { mut table, id_columns } => {
-                let taken = table.take(WRITE_BATCH_VALUES);
-                let count = AlgorithmReply::Value(Value::Integer(taken.len() as i64));
+                let batch = table.take(WRITE_BATCH_VALUES);
+                let count = AlgorithmReply::Value(Value::Integer(batch.len() as i64));
                 let is_node = |id| context.graph_for(samyama_exec::Read::Node(id)).node_exists(id);
                 let exists =
                     |id: &Value| matches!(id, Value::Integer(id) if is_node(NodeId(id.cast_unsigned())));
-                let rows: Vec<Value> = taken
+                let rows: Vec<Value> = batch
                     .into_iter()
                     .filter(|row| row.iter().take(id_columns).all(exists))
                     .map(Value::from)
@@ -272,7 +272,7 @@ impl AlgorithmRequest {
             // statement's.
             Self::Compute { operation, mut operands, memory_bytes, threads, progress } => untracked(|| {
                 for ((field, _), operand) in operation.fields.iter().zip(&mut operands) {
-                    if let Some((_, value)) = kept.iter().find(|(name, _)| **name == **field) {
+                    if let Some((_, value)) = retained.iter().find(|(name, _)| **name == **field) {
                         *operand = Operand::Value(value.clone());
                     }
                 }
@@ -280,7 +280,7 @@ impl AlgorithmRequest {
                 job.grow_by(memory_bytes)?;
                 let output = (operation.run)(&operands, &mut job)?;
                 drop(job);
-                AlgorithmReply::of(output, session)
+                AlgorithmReply::from_operand(output, session)
             })?,
         }))
     }
@@ -315,13 +315,13 @@ fn caller(
 }
 
 impl AlgorithmReply {
-    fn of(operand: Operand, session: &SessionState) -> Result<Self, ExecError> {
+    fn from_operand(operand: Operand, session: &SessionState) -> Result<Self, ExecError> {
         let (count, memory_bytes, type_name) = match operand {
             Operand::Value(value) => return Ok(Self::Value(value)),
             Operand::List(items) => {
                 return items
                     .into_iter()
-                    .map(|item| Self::of(item, session))
+                    .map(|item| Self::from_operand(item, session))
                     .collect::<Result<_, _>>()
                     .map(Self::List);
             }

@@ -29,7 +29,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::arrow::ArrowEncoder;
-use crate::convert::{self, Collected, Pulled, to_exception};
+use crate::convert::{self, Collected, PullResult, to_exception};
 use crate::panics::detached;
 use crate::session::read_options;
 use crate::signals::unless_interrupted;
@@ -59,12 +59,12 @@ impl Drop for Client {
 }
 
 /// A plain TCP or TLS stream.
-trait Wire: AsyncRead + AsyncWrite + Send + Unpin {}
+trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
 
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Wire for S {}
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Transport for S {}
 
 struct Connection {
-    client: BoltClient<Box<dyn Wire>>,
+    client: BoltClient<Box<dyn Transport>>,
     records: RecordReader,
     /// The number of requests whose final response has not been read.
     pending_responses: usize,
@@ -72,8 +72,8 @@ struct Connection {
     sending: bool,
 }
 
-/// The reason why a call failed. It becomes an exception once the GIL is held again.
-enum Failed {
+/// A call error, converted to an exception once the GIL is reacquired.
+enum CallError {
     Server(Failure),
     Connection(ClientError),
     Ignored,
@@ -82,33 +82,33 @@ enum Failed {
     Raised(PyErr),
 }
 
-impl From<ClientError> for Failed {
+impl From<ClientError> for CallError {
     fn from(error: ClientError) -> Self {
-        Failed::Connection(error)
+        CallError::Connection(error)
     }
 }
 
-impl From<io::Error> for Failed {
+impl From<io::Error> for CallError {
     fn from(error: io::Error) -> Self {
-        Failed::Connection(error.into())
+        CallError::Connection(error.into())
     }
 }
 
-impl Failed {
+impl CallError {
     fn raise(self, py: Python<'_>) -> PyErr {
         match self {
-            Failed::Server(failure) => to_exception(py, &failure),
-            Failed::Connection(error) => {
+            CallError::Server(failure) => to_exception(py, &failure),
+            CallError::Connection(error) => {
                 PyConnectionError::new_err(format!("the connection to the server was lost: {error}"))
             }
-            Failed::Ignored => {
+            CallError::Ignored => {
                 PyRuntimeError::new_err("the server ignores requests after a failure until it is reset")
             }
-            Failed::TimedOut(timeout) => {
+            CallError::TimedOut(timeout) => {
                 PyTimeoutError::new_err(format!("the server did not respond within {timeout:?}"))
             }
-            Failed::Interrupted => PyRuntimeError::new_err("the call was interrupted from another thread"),
-            Failed::Raised(raised) => raised,
+            CallError::Interrupted => PyRuntimeError::new_err("the call was interrupted from another thread"),
+            CallError::Raised(exception) => exception,
         }
     }
 }
@@ -123,7 +123,7 @@ impl Connection {
     ) -> Result<Self, ClientError> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
-        let stream: Box<dyn Wire> = match trust {
+        let stream: Box<dyn Transport> = match trust {
             None => Box::new(stream),
             Some(trust) => encrypt(stream, address, &trust).await?,
         };
@@ -142,7 +142,7 @@ impl Connection {
         })
     }
 
-    async fn send(&mut self) -> Result<(), Failed> {
+    async fn send(&mut self) -> Result<(), CallError> {
         if self.sending {
             return Err(io::Error::other("a request was interrupted while being sent").into());
         }
@@ -151,7 +151,7 @@ impl Connection {
         if let Err(error) = self.client.flush().await {
             // A server rejects an oversized request and disconnects without reading the rest of it.
             return Err(match self.client.response().await {
-                Ok(Response::Failure(failure)) => Failed::Server(failure),
+                Ok(Response::Failure(failure)) => CallError::Server(failure),
                 _ => error.into(),
             });
         }
@@ -163,7 +163,7 @@ impl Connection {
     async fn read_response(
         &mut self,
         mut take: Option<&mut (dyn FnMut(Vec<Value>) + Send)>,
-    ) -> Result<Map, Failed> {
+    ) -> Result<Map, CallError> {
         loop {
             let response = match self.client.response().await? {
                 Response::Record(record) => {
@@ -177,8 +177,8 @@ impl Connection {
                     continue;
                 }
                 Response::Success(map) => Ok(map),
-                Response::Failure(failure) => Err(Failed::Server(failure)),
-                Response::Ignored => Err(Failed::Ignored),
+                Response::Failure(failure) => Err(CallError::Server(failure)),
+                Response::Ignored => Err(CallError::Ignored),
             };
             self.pending_responses -= 1;
             return response;
@@ -186,12 +186,12 @@ impl Connection {
     }
 
     /// Sends RESET and drains the responses to all earlier requests.
-    async fn reset(&mut self) -> Result<(), Failed> {
+    async fn reset(&mut self) -> Result<(), CallError> {
         self.client.send_reset();
         self.send().await?;
         while self.pending_responses > 1 {
             // The results of the earlier requests no longer matter.
-            if let Err(Failed::Connection(error)) = self.read_response(None).await {
+            if let Err(CallError::Connection(error)) = self.read_response(None).await {
                 return Err(error.into());
             }
         }
@@ -200,7 +200,7 @@ impl Connection {
 }
 
 /// Performs the TLS handshake with the server at `address`, which is `host:port`.
-async fn encrypt(stream: TcpStream, address: &str, trust: &Trust) -> Result<Box<dyn Wire>, ClientError> {
+async fn encrypt(stream: TcpStream, address: &str, trust: &Trust) -> Result<Box<dyn Transport>, ClientError> {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
     let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
     let configuration = client_configuration(trust).map_err(io::Error::other)?;
@@ -222,24 +222,25 @@ fn strings(value: Option<&Value>) -> Vec<String> {
 impl Client {
     /// Runs `work` on the connection without the GIL. A connection error or timeout closes the connection,
     /// and later calls fail.
-    fn with<T: Send>(
+    fn with_connection<T: Send>(
         &self,
         py: Python<'_>,
-        work: impl AsyncFnOnce(&mut Connection) -> Result<T, Failed> + Send,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError> + Send,
     ) -> PyResult<T> {
         let done = detached(py, || {
-            let mut held = self.connection.lock();
-            let (connection, runtime) = held.as_mut()?;
+            let mut guard = self.connection.lock();
+            let (connection, runtime) = guard.as_mut()?;
             let work = async {
                 tokio::select! {
                     biased;
                     done = work(connection) => done,
-                    () = self.interrupted.notified() => Err(Failed::Interrupted),
+                    () = self.interrupted.notified() => Err(CallError::Interrupted),
                 }
             };
-            let done = unless_interrupted(runtime, work).unwrap_or_else(|raised| Err(Failed::Raised(raised)));
-            if matches!(done, Err(Failed::Connection(_) | Failed::TimedOut(_))) {
-                *held = None;
+            let done = unless_interrupted(runtime, work)
+                .unwrap_or_else(|exception| Err(CallError::Raised(exception)));
+            if matches!(done, Err(CallError::Connection(_) | CallError::TimedOut(_))) {
+                *guard = None;
             }
             Some(done)
         })?;
@@ -305,7 +306,7 @@ impl Client {
     /// Begins an explicit transaction. Takes the same options as `Session.begin`.
     fn begin(&self, py: Python<'_>, options: Option<&Bound<'_, PyDict>>) -> PyResult<()> {
         let options = read_options(options)?;
-        self.with(py, async move |connection| {
+        self.with_connection(py, async move |connection| {
             connection.client.send_begin(&options)?;
             connection.send().await?;
             connection.read_response(None).await.map(|_| ())
@@ -322,7 +323,7 @@ impl Client {
     ) -> PyResult<(Vec<String>, i64)> {
         let parameters = convert::map_to_rust(parameters)?;
         let options = options.map(|options| read_options(Some(options))).transpose()?;
-        let success = self.with(py, async move |connection| {
+        let success = self.with_connection(py, async move |connection| {
             connection.client.send_run(query, &parameters, options.as_ref())?;
             connection.send().await?;
             connection.read_response(None).await
@@ -343,8 +344,8 @@ impl Client {
         n: Option<u64>,
         discard: bool,
         into: Option<&ArrowEncoder>,
-    ) -> PyResult<Pulled<'py>> {
-        let (collected, success) = self.with(py, async move |connection| {
+    ) -> PyResult<PullResult<'py>> {
+        let (collected, success) = self.with_connection(py, async move |connection| {
             let mut collected = Collected::default();
             connection.client.send_pull((qid >= 0).then_some(qid), n, discard);
             connection.send().await?;
@@ -363,7 +364,7 @@ impl Client {
 
     /// Commits the transaction. Returns the bookmark.
     fn commit(&self, py: Python<'_>) -> PyResult<String> {
-        let success = self.with(py, async |connection| {
+        let success = self.with_connection(py, async |connection| {
             connection.client.send_commit();
             connection.send().await?;
             connection.read_response(None).await
@@ -375,7 +376,7 @@ impl Client {
     }
 
     fn rollback(&self, py: Python<'_>) -> PyResult<()> {
-        self.with(py, async |connection| {
+        self.with_connection(py, async |connection| {
             connection.client.send_rollback();
             connection.send().await?;
             connection.read_response(None).await.map(|_| ())
@@ -396,11 +397,11 @@ impl Client {
     /// raises TimeoutError if the server does not stop in time.
     fn reset(&self, py: Python<'_>) -> PyResult<()> {
         // Consume any leftover interrupt so that it does not cancel this call.
-        let _came_too_late = self.interrupted.notified().now_or_never();
-        self.with(py, async |connection| {
+        let _stale_interrupt = self.interrupted.notified().now_or_never();
+        self.with_connection(py, async |connection| {
             tokio::time::timeout(RESET_TIMEOUT, connection.reset())
                 .await
-                .unwrap_or(Err(Failed::TimedOut(RESET_TIMEOUT)))
+                .unwrap_or(Err(CallError::TimedOut(RESET_TIMEOUT)))
         })
     }
 
@@ -412,7 +413,7 @@ impl Client {
         address: &str,
         database: Option<&str>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        let success = self.with(py, async move |connection| {
+        let success = self.with_connection(py, async move |connection| {
             connection.client.send_route(address, database);
             connection.send().await?;
             connection.read_response(None).await

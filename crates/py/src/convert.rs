@@ -29,7 +29,7 @@ use crate::panics::catch_panic;
 pub const DEPTH_MAX: usize = 256;
 
 /// The rows that a pull returns, and the summary if they were the last ones.
-pub type Pulled<'py> = (Bound<'py, PyList>, Option<Bound<'py, PyAny>>);
+pub type PullResult<'py> = (Bound<'py, PyList>, Option<Bound<'py, PyAny>>);
 
 thread_local! {
     /// The rows of a bulk write have the same keys, so they are interned.
@@ -340,9 +340,9 @@ impl<'a, 'py> Converter<'a, 'py> {
     fn relationship(&self, id: RelationshipId) -> PyResult<Bound<'py, PyAny>> {
         let Some(record) = self.collected.entities.relationships.get(&id) else {
             // The relationship was deleted by the transaction that returned it.
-            let gone =
+            let deleted =
                 (id.0, self.element_id(5, id.0), "", PyDict::new(self.py), self.py.None(), self.py.None());
-            return self.make("Relationship", gone);
+            return self.make("Relationship", deleted);
         };
         let properties = self.dict(record.properties.iter().map(|(key, value)| (key, value)))?;
         let (start, end) = (self.node(record.start)?, self.node(record.end)?);
@@ -390,8 +390,8 @@ impl<'a, 'py> Converter<'a, 'py> {
         let type_name = relationship.type_name.as_ref();
         if type_name.is_empty() {
             // The relationship was deleted by the transaction that returned it.
-            let gone = (relationship.id, element_id, "", properties, self.py.None(), self.py.None());
-            return self.make("Relationship", gone);
+            let deleted = (relationship.id, element_id, "", properties, self.py.None(), self.py.None());
+            return self.make("Relationship", deleted);
         }
         let node = |id| {
             self.copied_node(&relationship.graph, id, self.copies.get(&(&*relationship.graph, id)).copied())

@@ -27,13 +27,13 @@ struct Buffers {
 
 impl Buffers {
     fn column(&self, py: Python<'_>) -> PyResult<Column<'_>> {
-        let no_type = |name: &str| PyValueError::new_err(format!("unknown type {name}"));
+        let unknown_type = |name: &str| PyValueError::new_err(format!("unknown type {name}"));
         let cells = match (self.offsets.as_ref().map(|offsets| offsets.as_chunks().0), self.items.first()) {
             _ if !self.values.is_empty() => Cells::Values(values_to_rust(py, &self.values)?),
             (None, _) => Cells::Numbers(self.data.as_chunks().0),
             (Some(offsets), None) => Cells::Texts { offsets, bytes: &self.data },
             (Some(offsets), Some(items)) => {
-                let named = |name| CoordinateType::from_name(name).ok_or_else(|| no_type(name));
+                let named = |name| CoordinateType::from_name(name).ok_or_else(|| unknown_type(name));
                 let coordinate_type = self.coordinate_type.as_deref().map(named).transpose()?;
                 Cells::Lists {
                     offsets,
@@ -45,7 +45,7 @@ impl Buffers {
         };
         Ok(Column {
             name: &self.name,
-            kind: ColumnType::named(&self.kind).ok_or_else(|| no_type(&self.kind))?,
+            kind: ColumnType::from_name(&self.kind).ok_or_else(|| unknown_type(&self.kind))?,
             default: self.default.as_deref(),
             ticks_per_second: self.ticks_per_second,
             valid: self.valid.as_deref(),

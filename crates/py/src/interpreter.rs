@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 use pyo3::prelude::*;
 
 /// After a fork, [`ACTIVE_CALLS`] may count threads that do not exist.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
-const LEAVE_POLL_INTERVAL: Duration = Duration::from_millis(1);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 static IS_CLOSED: AtomicBool = AtomicBool::new(false);
 /// The number of threads on which Rust code may be calling Python code.
@@ -43,7 +43,7 @@ impl Drop for Admission {
 }
 
 /// Runs `work`, delaying shutdown until it returns. Returns None if shutdown has begun.
-fn admitted<T>(work: impl FnOnce() -> T) -> Option<T> {
+fn with_admission<T>(work: impl FnOnce() -> T) -> Option<T> {
     if IS_ADMITTED.get() {
         return Some(work());
     }
@@ -58,13 +58,13 @@ pub fn is_closed() -> bool {
 
 /// Runs `work` with the GIL on a thread of the engine. Returns None if the interpreter is shutting down.
 pub fn attach<T>(work: impl FnOnce(Python<'_>) -> T) -> Option<T> {
-    admitted(|| Python::try_attach(work)).flatten()
+    with_admission(|| Python::try_attach(work)).flatten()
 }
 
 /// Runs `work`, which calls Python code, on an application thread. If the interpreter is shutting down, this
 /// is a daemon thread. It then sleeps until the process exits, as it would in Python 3.14.
 pub fn call_back<T>(py: Python<'_>, work: impl FnOnce() -> T) -> T {
-    if let Some(done) = admitted(work) {
+    if let Some(done) = with_admission(work) {
         return done;
     }
     loop {
@@ -78,10 +78,10 @@ pub fn call_back<T>(py: Python<'_>, work: impl FnOnce() -> T) -> T {
 pub fn close_interpreter(py: Python<'_>) {
     IS_ADMITTED.set(true);
     IS_CLOSED.store(true, Ordering::SeqCst);
-    let deadline = Instant::now() + LEAVE_TIMEOUT;
+    let deadline = Instant::now() + EXIT_TIMEOUT;
     py.detach(|| {
         while ACTIVE_CALLS.load(Ordering::SeqCst) > 0 && Instant::now() < deadline {
-            thread::sleep(LEAVE_POLL_INTERVAL);
+            thread::sleep(EXIT_POLL_INTERVAL);
         }
     });
 }

@@ -7,13 +7,13 @@
 mod algorithms;
 mod arrow;
 mod backup;
+mod certificates;
 mod client;
 mod convert;
 mod footprint;
 mod frontend;
 mod import;
 mod interpreter;
-mod issue;
 mod load;
 mod node;
 mod panics;
@@ -116,6 +116,8 @@ mod _core {
     #[pymodule_export]
     use super::built_in_procedures;
     #[pymodule_export]
+    use super::certificates::{make_ca, make_certificate};
+    #[pymodule_export]
     use super::client::Client;
     #[pymodule_export]
     use super::convert::Opaque;
@@ -127,8 +129,6 @@ mod _core {
     use super::interpreter::close_interpreter;
     #[pymodule_export]
     use super::is_optimized;
-    #[pymodule_export]
-    use super::issue::{make_ca, make_certificate};
     #[pymodule_export]
     use super::load::load;
     #[pymodule_export]

@@ -37,7 +37,7 @@ impl Connect for Encrypted {
 }
 
 /// Runs a workload to completion without the GIL. See `crates/bolt/src/load/spec.rs` for the JSON schema of
-/// `spec`, and `tally.rs` for the result.
+/// `spec`, and `counters.rs` for the result.
 #[pyfunction]
 pub fn load(py: Python<'_>, spec: &str) -> PyResult<String> {
     let spec: Spec = serde_json::from_str(spec).map_err(|error| PyValueError::new_err(error.to_string()))?;

@@ -20,8 +20,8 @@ use crate::backup::LoadedGraph;
 use crate::convert::map_to_rust;
 use crate::frontend::PythonFrontend;
 use crate::panics::{catch_panic, detached};
-use crate::procedures::{built_in, defined};
-use crate::session::{Session, forked};
+use crate::procedures::{built_in, user_defined};
+use crate::session::{Session, fork_error};
 
 /// A running node: a server, or an embedded database if it has no listeners.
 #[pyclass(frozen, module = "samyama._core")]
@@ -43,7 +43,7 @@ impl Drop for Node {
 
 impl Node {
     fn check_process(&self) -> PyResult<()> {
-        if std::process::id() == self.process { Ok(()) } else { Err(forked()) }
+        if std::process::id() == self.process { Ok(()) } else { Err(fork_error()) }
     }
 }
 
@@ -67,7 +67,7 @@ impl Node {
         config.console = console;
         let (registry, frontend) = catch_panic(py, || {
             let registry = built_in(py)?;
-            registry.define(defined(procedures)?).map_err(PyValueError::new_err)?;
+            registry.define(user_defined(procedures)?).map_err(PyValueError::new_err)?;
             config.procedures_hash = procedures.getattr("hash")?.extract()?;
             if !config.listen.http.is_empty() {
                 config.metric_help =
@@ -112,7 +112,7 @@ impl Node {
 
     /// Replaces the user-defined procedures with a `samyama._engine.procedures.defined.Definitions`.
     fn define_procedures(&self, procedures: &Bound<'_, PyAny>) -> PyResult<()> {
-        self.inner.node_context().define_procedures(defined(procedures)?).map_err(PyValueError::new_err)
+        self.inner.node_context().define_procedures(user_defined(procedures)?).map_err(PyValueError::new_err)
     }
 
     /// For benchmarks: returns the mean time in nanoseconds to find the plan of a query that was run before,
@@ -130,15 +130,15 @@ impl Node {
         };
         detached(py, || {
             let published = database.published();
-            let began = Instant::now();
+            let started = Instant::now();
             for _ in 0..rounds.max(1) {
                 black_box(database.plans.cached(&query, &parameters, &published.view)?);
             }
-            Some(began.elapsed().as_nanos() as f64 / f64::from(rounds.max(1)))
+            Some(started.elapsed().as_nanos() as f64 / f64::from(rounds.max(1)))
         })
     }
 
-    /// Returns the ids of the members that this node knows.
+    /// Returns the ids of the known members.
     fn members(&self) -> PyResult<Vec<u64>> {
         self.check_process()?;
         Ok(self.inner.node_context().system().raft.status().members.iter().map(|member| member.id).collect())

@@ -17,12 +17,12 @@ use samyama_exec::{CompiledText, Entity, ExecError, InnerOutcome, Read};
 use samyama_graph::{Map, Value};
 use samyama_procedures::NamedQuery;
 use samyama_replica::entities::GraphEntities;
-use samyama_session::failures::interned;
+use samyama_session::failures::intern;
 use samyama_session::node::procedures::{ProcedureRegistry, SessionProcedure, Sessionless};
 use samyama_session::node::resources::SessionState;
-use samyama_session::run::relay::OnLeader;
+use samyama_session::run::relay::LeaderProcedure;
 
-use crate::algorithms::{AlgorithmReply, AlgorithmRequest, Performed};
+use crate::algorithms::{AlgorithmReply, AlgorithmRequest, AlgorithmStep};
 use crate::convert::{Collected, Opaque, from_procedure, rows_to_python};
 use crate::footprint::{Footprint, fits_in_engine};
 use crate::interpreter;
@@ -39,25 +39,25 @@ pub fn built_in(py: Python<'_>) -> PyResult<ProcedureRegistry> {
     let mut all = samyama_session::procedures::native();
     let host = py.import("samyama._engine.procedures.host")?;
     all.extend(named_queries(&host.call_method0("queries")?.extract::<Vec<u8>>()?)?);
-    all.extend(hosted(&host.call_method0("library")?, true)?);
+    all.extend(from_entries(&host.call_method0("library")?, true)?);
     ProcedureRegistry::new(all).map_err(invalid)
 }
 
 /// Returns the user-defined procedures. `definitions` is a `samyama._engine.procedures.defined.Definitions`.
-pub fn defined(definitions: &Bound<'_, PyAny>) -> PyResult<Vec<Arc<dyn SessionProcedure>>> {
+pub fn user_defined(definitions: &Bound<'_, PyAny>) -> PyResult<Vec<Arc<dyn SessionProcedure>>> {
     let mut all = named_queries(&definitions.getattr("queries")?.extract::<Vec<u8>>()?)?;
-    all.extend(hosted(&definitions.getattr("hosted")?, false)?);
+    all.extend(from_entries(&definitions.getattr("hosted")?, false)?);
     Ok(all)
 }
 
 /// Converts a list of `samyama._engine.procedures.host.Entry`.
-fn hosted(entries: &Bound<'_, PyAny>, is_built_in: bool) -> PyResult<Vec<Arc<dyn SessionProcedure>>> {
+fn from_entries(entries: &Bound<'_, PyAny>, is_built_in: bool) -> PyResult<Vec<Arc<dyn SessionProcedure>>> {
     let mut all = Vec::<Arc<dyn SessionProcedure>>::new();
     for entry in entries.try_iter()? {
         let (declaration, start, is_on_leader, engine_arguments): (Vec<u8>, _, bool, _) = entry?.extract()?;
         let declaration = rmp_serde::from_slice(&declaration).map_err(invalid)?;
         let procedure = Arc::new(PythonProcedure { declaration, start, engine_arguments, is_built_in });
-        all.push(if is_on_leader { Arc::new(OnLeader(procedure)) } else { procedure });
+        all.push(if is_on_leader { Arc::new(LeaderProcedure(procedure)) } else { procedure });
     }
     Ok(all)
 }
@@ -79,8 +79,8 @@ fn invalid(error: impl ToString) -> PyErr {
 
 struct PythonProcedure {
     declaration: Declaration,
-    /// Takes the id of a session, the UUID of its database, and a function that tells whether the statement is cancelled.
-    /// Returns a new `samyama._engine.procedures.host.Call`.
+    /// Takes the id of a session, the UUID of its database, and a function that returns whether the statement
+    /// is cancelled. Returns a new `samyama._engine.procedures.host.Call`.
     start: Py<PyAny>,
     /// The arguments for which Python gets None.
     engine_arguments: Vec<String>,
@@ -174,7 +174,7 @@ impl SessionProcedure for PythonProcedure {
         context.ensure_copy(std::slice::from_ref(&arguments))?;
         // Neither the writer nor a serving thread may wait for the interpreter.
         if !context.wait_limits().may_wait {
-            return Err(ExecError::budget_spent());
+            return Err(ExecError::budget_exceeded());
         }
         // User calls must not starve administration commands. Commands run to completion, so the pool bounds
         // their number.
@@ -292,7 +292,7 @@ impl HostRequest {
                 let message: String = field("message")?.extract()?;
                 match field("status")?.extract::<Option<(String, String)>>()? {
                     Some((code, status)) => {
-                        Self::Reject(ExecError::database_error(interned(&code), interned(&status), message))
+                        Self::Reject(ExecError::database_error(intern(&code), intern(&status), message))
                     }
                     None => Self::Fail(message),
                 }
@@ -404,8 +404,8 @@ impl RowCursor for PythonCall {
                 }
                 HostRequest::Algorithm(request) => {
                     match request.perform(&self.engine_arguments, &self.session, context)? {
-                        Performed::Reply(reply) => HostReply::Algorithm(reply),
-                        Performed::Rows(cursor) => {
+                        AlgorithmStep::Reply(reply) => HostReply::Algorithm(reply),
+                        AlgorithmStep::Rows(cursor) => {
                             self.emitted = Some(cursor);
                             HostReply::Nothing
                         }

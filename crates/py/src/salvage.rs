@@ -1,4 +1,4 @@
-//! The encoders for `samyama._ops.salvage`. The argument types mirror those of `samyama._ops.inspect`.
+//! The encoders for `samyama._ops.salvage`. The argument types mirror `samyama._ops.inspect`.
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -13,7 +13,7 @@ use samyama_server::Node as ServerNode;
 use samyama_session::run::ContainedSession;
 
 use crate::arrow::ArrowEncoder;
-use crate::convert::{self, Collected, Pulled, to_exception};
+use crate::convert::{self, Collected, PullResult, to_exception};
 use crate::panics::detached;
 use crate::signals::run_interruptible;
 
@@ -49,12 +49,12 @@ impl Session {
     }
 
     fn check_process(&self) -> PyResult<()> {
-        if std::process::id() == self.process { Ok(()) } else { Err(forked()) }
+        if std::process::id() == self.process { Ok(()) } else { Err(fork_error()) }
     }
 
     /// Runs `work` with the session, on the serving runtime and without the GIL. If a signal's handler raises
     /// an exception, interrupts `work` and returns the exception.
-    fn with<T: Send>(
+    fn with_session<T: Send>(
         &self,
         py: Python<'_>,
         work: impl AsyncFnOnce(&mut ContainedSession) -> Result<T, Failure> + Send,
@@ -69,7 +69,7 @@ impl Session {
             return error;
         }
         let cause = Failure::invalid_request(error.to_string());
-        match self.with(py, async |session| Ok(session.delivery_failure(cause))) {
+        match self.with_session(py, async |session| Ok(session.delivery_failure(cause))) {
             Ok(failure) if failure.reports_commit() => {
                 let committed = to_exception(py, &failure);
                 committed.set_cause(py, Some(error));
@@ -79,7 +79,7 @@ impl Session {
         }
     }
 
-    /// Like [`Session::with`], but returns None if the session or its database is closed.
+    /// Like [`Session::with_session`], but returns None if the session or its database is closed.
     fn if_open<T: Send>(
         &self,
         py: Python<'_>,
@@ -92,14 +92,14 @@ impl Session {
             run_interruptible(&self.node, work(session), || (self.interrupt)())
         })?;
         match done {
-            (_, Some(raised)) => Err(raised),
+            (_, Some(exception)) => Err(exception),
             (done, None) => done.transpose().map_err(|failure| to_exception(py, &failure)),
         }
     }
 }
 
 /// Returns the error for a call in a forked child.
-pub fn forked() -> PyErr {
+pub fn fork_error() -> PyErr {
     PyRuntimeError::new_err("the database was opened before this process was forked: open it in the child")
 }
 
@@ -129,7 +129,7 @@ impl Session {
     /// `impersonated_user` and `metadata`.
     fn begin(&self, py: Python<'_>, options: Option<&Bound<'_, PyDict>>) -> PyResult<()> {
         let options = read_options(options)?;
-        self.with(py, async move |session| session.begin(options).await.map(|_| ()))
+        self.with_session(py, async move |session| session.begin(options).await.map(|_| ()))
     }
 
     /// Compiles a statement and returns its column names and result id.
@@ -144,7 +144,8 @@ impl Session {
         let parameters = Arc::new(convert::map_to_rust(parameters)?);
         let options = options.map(|options| read_options(Some(options))).transpose()?;
         let query: Arc<str> = Arc::from(query);
-        let reply = self.with(py, async move |session| session.run(query, parameters, options).await)?;
+        let reply =
+            self.with_session(py, async move |session| session.run(query, parameters, options).await)?;
         Ok((reply.fields.iter().map(|field| field.to_string()).collect(), reply.qid.unwrap_or(-1)))
     }
 
@@ -157,11 +158,11 @@ impl Session {
         n: Option<u64>,
         discard: bool,
         into: Option<&ArrowEncoder>,
-    ) -> PyResult<Pulled<'py>> {
+    ) -> PyResult<PullResult<'py>> {
         let failed = |error| self.conversion_error(py, error);
         convert::require_stack(STACK_BYTES_MIN, "the stack of this thread is too small to fetch rows")
             .map_err(failed)?;
-        let (collected, reply) = self.with(py, async move |session| {
+        let (collected, reply) = self.with_session(py, async move |session| {
             let mut collected = Collected::default();
             let qid = (qid >= 0).then_some(qid);
             let reply = match into {
@@ -182,13 +183,13 @@ impl Session {
 
     /// Commits the transaction. Returns the bookmark.
     fn commit(&self, py: Python<'_>) -> PyResult<String> {
-        self.with(py, async |session| {
+        self.with_session(py, async |session| {
             session.commit(Value::Null).await.map(|reply| reply.bookmark.to_string())
         })
     }
 
     fn rollback(&self, py: Python<'_>) -> PyResult<()> {
-        self.with(py, async |session| session.rollback().await)
+        self.with_session(py, async |session| session.rollback().await)
     }
 
     /// Interrupts the call running on another thread without waiting for it. All calls fail until `reset`.

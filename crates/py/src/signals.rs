@@ -22,13 +22,13 @@ pub fn run_interruptible<T>(
     work: impl Future<Output = T>,
     interrupt: impl Fn(),
 ) -> (Option<T>, Option<PyErr>) {
-    let mut raised = None;
+    let mut exception = None;
     let done = node.block_on(work, POLL_INTERVAL, || {
-        if raised.is_none() {
-            raised = poll_signals().inspect(|_| interrupt());
+        if exception.is_none() {
+            exception = poll_signals().inspect(|_| interrupt());
         }
     });
-    (done, raised)
+    (done, exception)
 }
 
 /// Runs `work`. If a signal's handler raises an exception, drops `work` and returns the exception.

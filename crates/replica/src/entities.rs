@@ -30,7 +30,7 @@ impl Entities for GraphEntities<'_> {
         if let Some((start, type_id, end)) = id.as_pattern() {
             let properties = schema_graph::relationship_properties(self.graph, start, type_id);
             let type_name = Arc::clone(self.graph.relationship_type_name(type_id));
-            let (start, end) = (NodeId::of_label(start), NodeId::of_label(end));
+            let (start, end) = (NodeId::for_label(start), NodeId::for_label(end));
             return Some(RelationshipRecord { start, end, type_name, properties });
         }
         let ends = self.graph.relationship(id)?;

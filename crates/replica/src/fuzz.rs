@@ -69,7 +69,7 @@ pub fn sample_entry(effects: &[Effect]) -> Option<Vec<u8>> {
     let mut builder =
         EntryBuilder::new(WriterEpoch { leader: Leadership { term: 1, node: 1 }, opened_at: 0 }, 1);
     let mut draft = Draft::default();
-    draft.keep_undo_log(usize::MAX, samyama_graph::encode_effect);
+    draft.enable_undo_log(usize::MAX, samyama_graph::encode_effect);
     effects.iter().for_each(|effect| drop(draft.apply(effect)));
     let (origin, mode) = (&Origin::default(), CaptureMode::Full);
     let description =

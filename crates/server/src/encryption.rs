@@ -132,7 +132,7 @@ impl Encryption {
     }
 
     /// Reloads the certificate whenever its files change. Returns immediately if there is none.
-    pub async fn follow(self: Arc<Self>) {
+    pub async fn watch(self: Arc<Self>) {
         let Some(certificates) = &self.certificates else { return };
         log_expiry(certificates);
         loop {
@@ -168,7 +168,7 @@ fn log_expiry(certificates: &Certificates) {
 
 /// Sends a final response and closes the connection. Drains the input first, because closing a socket with
 /// unread data can discard the response.
-pub async fn end_with(mut stream: TcpStream, response: &[u8]) -> io::Result<()> {
+pub async fn respond_and_close(mut stream: TcpStream, response: &[u8]) -> io::Result<()> {
     let mut unread = [0; 4096];
     let _read = stream.read(&mut unread).await?;
     stream.write_all(response).await?;

@@ -24,15 +24,15 @@ pub fn raise_limit() -> u64 {
 pub fn connections_max(config: &Config, files_max: u64) -> usize {
     let sockets = if config.is_standalone() { 1 } else { 2 };
     // With a very low limit, there are few connections, but the node still works.
-    let possible = (files_max.saturating_sub(RESERVED).max(files_max / 4) / sockets).max(1);
-    let wanted = config.limits.connections_max;
-    if possible >= wanted as u64 {
-        return wanted;
+    let supported = (files_max.saturating_sub(RESERVED).max(files_max / 4) / sockets).max(1);
+    let configured = config.limits.connections_max;
+    if supported >= configured as u64 {
+        return configured;
     }
     tracing::warn!(
-        "at most {possible} Bolt connections are accepted, not {wanted} (limits.connections_max): this \
+        "at most {supported} Bolt connections are accepted, not {configured} (limits.connections_max): this \
          process may open only {files_max} files and sockets. Raise its hard limit (`ulimit -Hn`, or \
          LimitNOFILE in systemd)"
     );
-    possible as usize
+    supported as usize
 }

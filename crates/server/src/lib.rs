@@ -9,16 +9,16 @@
 
 mod encryption;
 mod files;
-mod first_user;
 mod http;
+mod initial_user;
 mod keepalive;
 mod limits;
 mod listen;
 mod logging;
 mod node;
+mod origins;
 mod replicas;
-mod starting;
+mod startup;
 mod statements;
-mod web_pages;
 
 pub use node::{Addresses, Node};

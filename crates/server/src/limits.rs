@@ -10,7 +10,7 @@ pub const CERTIFICATE_DAYS_LEFT_MIN: i64 = 30;
 /// second.
 pub const READY_TIMEOUT: Duration = Duration::from_millis(800);
 /// The idle time before the first keepalive probe.
-pub const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
+pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
 /// The interval between keepalive probes. The connection is dropped if all of them fail.
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 /// How often a starting node checks whether to log its progress.
@@ -22,7 +22,7 @@ pub const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The timeout for a leadership transfer.
 pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a stopping node waits for statement threads.
-pub const THREAD_END_TIMEOUT: Duration = Duration::from_secs(1);
+pub const THREAD_EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long the only voter of a new cluster may take to commit its first transaction.
 pub const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(60);

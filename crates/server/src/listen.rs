@@ -18,12 +18,12 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tracing::Instrument;
 
-use crate::encryption::{AcceptError, AcceptedStream, Encryption, end_with};
+use crate::encryption::{AcceptError, AcceptedStream, Encryption, respond_and_close};
 use crate::files;
 use crate::http::Queries;
 use crate::keepalive::enable_keepalive;
+use crate::origins::OriginAllowlist;
 use crate::statements::{ConnectionBackend, MeteredBackend};
-use crate::web_pages::WebPages;
 
 /// State shared by all Bolt connections.
 pub struct BoltListener {
@@ -52,7 +52,8 @@ impl BoltListener {
         let scheme = if encryption.serves_plain() { "http" } else { "https" };
         let mut bolt = ServerConfig::new(format!("{scheme}://{}/", config.advertised().http), limits);
         bolt.zones = Arc::new(BundledZones);
-        bolt.pages = Arc::new(WebPages::new(config.security.web_origins.clone(), Arc::clone(&node_context)));
+        bolt.origins =
+            Arc::new(OriginAllowlist::new(config.security.web_origins.clone(), Arc::clone(&node_context)));
         let connections_max = files::connections_max(config, files_max);
         let limit_reason = limit_reason(connections_max < config.limits.connections_max);
         Self {
@@ -89,7 +90,7 @@ impl BoltListener {
         let address = stream.socket().peer_addr().ok();
         let peer = address.map(|peer| peer.to_string()).unwrap_or_default();
         let span = tracing::debug_span!("connection", peer, forwarded_by);
-        let connection = self.connections.arrive(address);
+        let connection = self.connections.admit(address);
         let owner = Arc::clone(&connection);
         let serving = async move {
             let Security { throttle, audit, .. } = &bolt_listener.node_context.security;
@@ -164,7 +165,7 @@ impl BoltListener {
             }
             AcceptedStream::TlsMissing(stream) => {
                 // Close before the client can send a password.
-                end_with(stream, &[]).await?;
+                respond_and_close(stream, &[]).await?;
                 Err(ConnectionError::NotBolt(
                     "a client connected without TLS, which this node requires; use bolt+s:// or neo4j+s://",
                 ))
@@ -173,8 +174,8 @@ impl BoltListener {
     }
 }
 
-fn limit_reason(is_short_of_files: bool) -> &'static str {
-    if is_short_of_files { "the open file limit is reached" } else { "limits.connections_max is reached" }
+fn limit_reason(is_file_limit: bool) -> &'static str {
+    if is_file_limit { "the open file limit is reached" } else { "limits.connections_max is reached" }
 }
 
 /// Serves clients until the runtime ends.

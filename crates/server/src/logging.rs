@@ -18,7 +18,7 @@ pub fn init(config: &Config) {
     // `crates/raft` logs the important consensus events. Show openraft's messages only at debug or trace
     // level, because it logs errors during a clean shutdown.
     let openraft = if level >= LevelFilter::DEBUG { LevelFilter::ERROR } else { LevelFilter::OFF };
-    let chosen = tracing_subscriber::registry()
+    let subscriber = tracing_subscriber::registry()
         .with(Targets::new().with_default(level).with_target("openraft", openraft));
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(|| QueuedStderr)
@@ -26,9 +26,9 @@ pub fn init(config: &Config) {
         .with_ansi(io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none());
     // Keep the host application's subscriber, if it has one.
     let _already_set = if config.log.format == "json" {
-        chosen.with(lines.json()).try_init()
+        subscriber.with(lines.json()).try_init()
     } else {
-        chosen.with(lines).try_init()
+        subscriber.with(lines).try_init()
     };
 }
 

@@ -50,14 +50,14 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::encryption::Encryption;
-use crate::first_user::ensure_first_user;
 use crate::http::{self, Handlers, HttpState};
+use crate::initial_user::ensure_initial_user;
 use crate::limits::{
-    DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, START_POLL_INTERVAL, THREAD_END_TIMEOUT, TRANSFER_TIMEOUT,
+    DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, START_POLL_INTERVAL, THREAD_EXIT_TIMEOUT, TRANSFER_TIMEOUT,
 };
 use crate::replicas::load::load_databases;
 use crate::replicas::reconciler;
-use crate::starting::Starting;
+use crate::startup::Startup;
 use crate::statements::{MeteredBackend, SlowLog, StatementMetrics};
 use crate::{files, listen, logging};
 
@@ -127,16 +127,16 @@ impl Node {
         }
         let _purging = memory.purge_while_starting();
         let encryption = Encryption::new(&config.tls).map_err(io::Error::other)?;
-        let seed = seeds::in_directory(&config.node.data_directory, &memory)?;
-        let starting = Starting::new(memory, Arc::clone(&lifecycle));
+        let seed = seeds::read_from_directory(&config.node.data_directory, &memory)?;
+        let startup = Startup::new(memory, Arc::clone(&lifecycle));
         let serving = serving_runtime(lifecycle.end_node(), config)?;
         let workers = serving.metrics().num_workers();
         let isolated = is_server.then(|| isolated_runtime(lifecycle.end_node(), workers)).transpose()?;
         let isolation =
             Isolation::new(serving.handle().clone(), isolated.as_ref().unwrap_or(&serving).handle().clone());
         let tickers = (Ticker::start()?, is_server.then(|| Arc::clone(&isolation).watch()).transpose()?);
-        let http_state = Arc::new(HttpState::new(config, starting, Arc::new(encryption), isolation));
-        let replica = reconciler::replica(config, &http_state.starting.memory);
+        let http_state = Arc::new(HttpState::new(config, startup, Arc::new(encryption), isolation));
+        let replica = reconciler::replica(config, &http_state.startup.memory);
         let catalog = SharedCatalog::new();
         let machine = reconciler::machine(Arc::clone(&replica)).with_catalog(Arc::clone(&catalog));
         let inbound = Arc::new(Inbound::default());
@@ -157,8 +157,8 @@ impl Node {
                 uuid: consensus.status().cluster_id.into(),
             };
             let database =
-                Database::new(id, consensus, replica, planner.clone(), config, &http_state.starting.memory);
-            let memory = Arc::clone(&http_state.starting.memory);
+                Database::new(id, consensus, replica, planner.clone(), config, &http_state.startup.memory);
+            let memory = Arc::clone(&http_state.startup.memory);
             let node_context = NodeContext::new(
                 config,
                 lifecycle,
@@ -217,12 +217,12 @@ impl Node {
 
     /// Runs a future on the serving runtime and waits for it. Returns None if the node stops first.
     ///
-    /// While it waits, `meanwhile` is called after every `interval`. That happens outside of the runtime, so it may use or stop the node.
+    /// While it waits, `on_tick` is called after every `interval`. That happens outside of the runtime, so it may use or stop the node.
     pub fn block_on<T>(
         &self,
         work: impl Future<Output = T>,
         interval: Duration,
-        mut meanwhile: impl FnMut(),
+        mut on_tick: impl FnMut(),
     ) -> Option<T> {
         let handle = self.threads.lock().as_ref().map(|threads| threads.serving.handle().clone())?;
         // Unfinished work is dropped before this, and may start tasks then.
@@ -232,7 +232,7 @@ impl Node {
             let step = async { tokio::time::timeout(interval, work.as_mut()).await };
             match handle.block_on(self.node_context.lifecycle.unless_stopped(step))? {
                 Ok(done) => return Some(done),
-                Err(_) => meanwhile(),
+                Err(_) => on_tick(),
             }
         }
     }
@@ -262,12 +262,12 @@ impl Node {
         }
         threads.serving.block_on(async {
             let disconnected = self.node_context.lifecycle.stop_blocked_threads();
-            let _ = tokio::time::timeout(THREAD_END_TIMEOUT, disconnected).await;
+            let _ = tokio::time::timeout(THREAD_EXIT_TIMEOUT, disconnected).await;
         });
         if let Some(isolated) = threads.isolated {
-            isolated.shutdown_timeout(THREAD_END_TIMEOUT);
+            isolated.shutdown_timeout(THREAD_EXIT_TIMEOUT);
         }
-        threads.serving.shutdown_timeout(THREAD_END_TIMEOUT);
+        threads.serving.shutdown_timeout(THREAD_EXIT_TIMEOUT);
         tracing::info!(node = self.node_context.settings.node, "the node has stopped");
         logging::flush(&self.node_context);
         self.node_context.lifecycle.end(Ok(()));
@@ -294,8 +294,8 @@ impl Node {
 async fn transfer_leadership(database: &Database) {
     let (raft, database) = (&database.raft, &*database.name);
     let status = raft.status();
-    let leads = status.leader == Some(status.id);
-    if leads && status.members.iter().filter(|member| member.voter).count() > 1 {
+    let is_leader = status.leader == Some(status.id);
+    if is_leader && status.members.iter().filter(|member| member.voter).count() > 1 {
         match raft.transfer_leadership(None, TRANSFER_TIMEOUT).await {
             Ok(node) => tracing::info!(database, node, "leadership transferred"),
             Err(error) => tracing::warn!(database, %error, "leadership transfer failed"),
@@ -335,7 +335,7 @@ async fn serve(
         logging::report_fatal_signals(&node_context)?;
         files::raise_limit()
     };
-    let memory = Arc::clone(&http_state.starting.memory);
+    let memory = Arc::clone(&http_state.startup.memory);
     tokio::spawn(run_measurements(Arc::downgrade(&memory)));
 
     // Twice the peer connection timeout.
@@ -362,7 +362,7 @@ async fn serve(
         files_max,
     );
     let (queries, bolt_listener) = (bolt_listener.for_http(), Arc::new(bolt_listener));
-    tokio::spawn(Arc::clone(&encryption).follow());
+    tokio::spawn(Arc::clone(&encryption).watch());
     tokio::spawn(Arc::clone(&node_context).maintain_security());
     tokio::spawn(limit_old_views(Arc::clone(&node_context)));
     tokio::spawn(limit_histories(
@@ -370,11 +370,11 @@ async fn serve(
         Duration::from_millis(config.history.retention_ms),
     ));
     if let Some(tokens) = &node_context.security.tokens {
-        tokio::spawn(Arc::clone(tokens).follow());
+        tokio::spawn(Arc::clone(tokens).watch());
     }
     // This node may become leader of one database while still loading another.
     tokio::spawn(listen::members(inbound.open(), Arc::clone(&bolt_listener)));
-    load_databases(&node_context, Arc::new(config.clone()), seed, &http_state.starting).await?;
+    load_databases(&node_context, Arc::new(config.clone()), seed, &http_state.startup).await?;
     let bolt = bind("listen.bolt", &config.listen.bolt).await?;
     let address = bolt.as_ref().and_then(|listener| listener.local_addr().ok());
     if let Some(listener) = bolt {
@@ -389,12 +389,12 @@ async fn serve(
         console,
         procedures_hash: config.procedures_hash.clone(),
         downloads,
-        repeated: http::RepeatedRequests::default(),
+        repeated: http::AuditedRequests::default(),
         queries,
     });
-    if address.is_some() && node_context.security.needs_first_user() {
+    if address.is_some() && node_context.security.needs_initial_user() {
         let file = config.security.initial_password_file.clone();
-        tokio::spawn(ensure_first_user(Arc::clone(&node_context), file));
+        tokio::spawn(ensure_initial_user(Arc::clone(&node_context), file));
     }
 
     Ok((node_context, backend, address))
@@ -429,7 +429,7 @@ fn open_log(
     serving: &Handle,
     locked: impl FnOnce() -> io::Result<()>,
 ) -> io::Result<SystemLog> {
-    let starting = &http_state.starting;
+    let startup = &http_state.startup;
     let mut raft_config =
         config.raft_config().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
     raft_config.tls = http_state.encryption.peer_tls(&config.tls, serving);
@@ -443,9 +443,9 @@ fn open_log(
     let OpeningLog { thread, process, member } =
         start_opening(raft_config, config.node.poll_time(), machine, Arc::clone(inbound))?;
     let process = process.recv().map_err(|_| raft_thread_ended())?.map_err(in_directory)?;
-    starting.follow(process.startup_progress());
+    startup.watch(process.startup_progress());
     locked()?;
-    let member = wait_for_member(&member, starting).map_err(in_directory)?;
+    let member = wait_for_member(&member, startup).map_err(in_directory)?;
     Ok(SystemLog { consensus: Consensus::Raft(member), process: Some(process), thread: Some(thread) })
 }
 
@@ -493,16 +493,16 @@ fn start_opening(
 /// Waits for log replay while monitoring its progress.
 fn wait_for_member(
     member: &Receiver<io::Result<Member<Tokio>>>,
-    starting: &Starting,
+    startup: &Startup,
 ) -> io::Result<Member<Tokio>> {
     let opened = loop {
         match member.recv_timeout(START_POLL_INTERVAL) {
             Ok(opened) => break opened,
             Err(RecvTimeoutError::Disconnected) => return Err(raft_thread_ended()),
-            Err(RecvTimeoutError::Timeout) => starting.log_progress(),
+            Err(RecvTimeoutError::Timeout) => startup.log_progress(),
         }
     };
-    starting.check().and(opened)
+    startup.check().and(opened)
 }
 
 fn raft_thread_ended() -> io::Error {
@@ -550,8 +550,7 @@ fn isolated_runtime(end_node: FatalHandler, workers: usize) -> io::Result<Runtim
         .build()
 }
 
-/// Streams that other members open to this node. They are handed over from the raft runtime to the serving
-/// runtime.
+/// Inbound peer streams, passed from the Raft runtime to the serving runtime.
 #[derive(Default)]
 struct Inbound {
     sender: OnceLock<mpsc::UnboundedSender<(u64, PeerStream)>>,

@@ -65,13 +65,13 @@ fn count(counter: &AtomicU64) {
 }
 
 impl StatementMetrics {
-    fn own(&self) -> &Shard {
+    fn shard(&self) -> &Shard {
         &self.shards[current_shard()]
     }
 
     /// Returns the sum of one counter over all threads.
-    pub fn sum(&self, of: fn(&Shard) -> &AtomicU64) -> u64 {
-        self.shards.iter().fold(0, |sum, shard| sum.wrapping_add(of(shard).load(Ordering::Relaxed)))
+    pub fn sum(&self, counter: fn(&Shard) -> &AtomicU64) -> u64 {
+        self.shards.iter().fold(0, |sum, shard| sum.wrapping_add(counter(shard).load(Ordering::Relaxed)))
     }
 
     /// Returns the per-thread latency histograms.
@@ -81,7 +81,7 @@ impl StatementMetrics {
 }
 
 impl Shard {
-    fn done(&self, kind: &str) {
+    fn record_success(&self, kind: &str) {
         count(match kind {
             "w" => &self.write,
             "rw" => &self.read_write,
@@ -90,7 +90,7 @@ impl Shard {
         });
     }
 
-    fn failed(&self, failure: &Failure) {
+    fn record_failure(&self, failure: &Failure) {
         count(match failure.code.split('.').nth(1) {
             Some("ClientError") => &self.client_errors,
             Some("TransientError") => &self.transient_errors,
@@ -165,7 +165,7 @@ struct TrackedStatement {
     /// The duration of RUN.
     compile: Duration,
     /// The total duration of RUN and all PULLs so far.
-    spent: Duration,
+    elapsed: Duration,
     rows: u64,
 }
 
@@ -197,7 +197,7 @@ impl MeteredSession {
     /// Drops unfinished statements and removes them from the running count.
     fn discard_all(&mut self) {
         if !self.statements.is_empty() {
-            self.metrics.own().running.fetch_sub(self.statements.len() as u64, Ordering::Relaxed);
+            self.metrics.shard().running.fetch_sub(self.statements.len() as u64, Ordering::Relaxed);
         }
         self.statements.clear();
     }
@@ -211,16 +211,16 @@ impl MeteredSession {
     }
 
     fn end(&self, statement: &TrackedStatement, outcome: Result<&Map, &Failure>) {
-        let own = self.metrics.own();
-        own.running.fetch_sub(1, Ordering::Relaxed);
-        own.seconds.observe(statement.spent);
-        own.rows.fetch_add(statement.rows, Ordering::Relaxed);
+        let shard = self.metrics.shard();
+        shard.running.fetch_sub(1, Ordering::Relaxed);
+        shard.seconds.observe(statement.elapsed);
+        shard.rows.fetch_add(statement.rows, Ordering::Relaxed);
         match outcome {
-            Ok(summary) => own.done(text_of(summary, "type")),
-            Err(failure) => own.failed(failure),
+            Ok(summary) => shard.record_success(text_of(summary, "type")),
+            Err(failure) => shard.record_failure(failure),
         }
-        if self.slow.threshold.is_some_and(|threshold| statement.spent >= threshold) {
-            count(&own.slow);
+        if self.slow.threshold.is_some_and(|threshold| statement.elapsed >= threshold) {
+            count(&shard.slow);
             self.log_slow(statement, outcome);
         }
     }
@@ -243,7 +243,7 @@ impl MeteredSession {
         .map(|parameters| redact_admitted(&format!("{parameters:?}")));
         self.node_context.slow.record(SlowStatement {
             at_ms: (now_ns() / 1_000_000) as i64,
-            elapsed_ms: statement.spent.as_millis() as i64,
+            elapsed_ms: statement.elapsed.as_millis() as i64,
             plan_ms: statement.compile.as_millis() as i64,
             rows: statement.rows as i64,
             database: statement.settings.as_ref().map(|settings| Arc::clone(&settings.database.name)),
@@ -254,7 +254,7 @@ impl MeteredSession {
         });
         tracing::warn!(
             query = query.as_str(),
-            elapsed_ms = statement.spent.as_millis() as u64,
+            elapsed_ms = statement.elapsed.as_millis() as u64,
             compile_ms = statement.compile.as_millis() as u64,
             plan,
             rows = statement.rows,
@@ -286,12 +286,12 @@ impl Session for MeteredSession {
     }
 
     async fn begin(&mut self, options: TransactionOptions) -> Result<Map, Failure> {
-        let begun = self.session.begin(options).await;
-        match &begun {
+        let result = self.session.begin(options).await;
+        match &result {
             Ok(_) => self.transaction = true,
-            Err(failure) => self.metrics.own().failed(failure),
+            Err(failure) => self.metrics.shard().record_failure(failure),
         }
-        begun
+        result
     }
 
     async fn run(
@@ -300,10 +300,10 @@ impl Session for MeteredSession {
         parameters: Arc<Map>,
         options: Option<TransactionOptions>,
     ) -> Result<RunReply, Failure> {
-        let began = Instant::now();
-        count(&self.metrics.own().running);
+        let started = Instant::now();
+        count(&self.metrics.shard().running);
         let reply = self.session.run(Arc::clone(&query), Arc::clone(&parameters), options).await;
-        let compile = began.elapsed();
+        let compile = started.elapsed();
         let mut statement = TrackedStatement {
             qid: None,
             query,
@@ -311,7 +311,7 @@ impl Session for MeteredSession {
             plan: None,
             settings: None,
             compile,
-            spent: compile,
+            elapsed: compile,
             rows: 0,
         };
         match &reply {
@@ -338,13 +338,13 @@ impl Session for MeteredSession {
         discard: bool,
         records: &mut R,
     ) -> Result<PullReply, Failure> {
-        let began = Instant::now();
-        let mut counting = Counting { inner: records, rows: 0, waited: Duration::ZERO };
+        let started = Instant::now();
+        let mut counting = CountingSink { inner: records, rows: 0, waited: Duration::ZERO };
         let reply = self.session.pull(qid, n, discard, &mut counting).await;
-        let Counting { rows, waited, .. } = counting;
+        let CountingSink { rows, waited, .. } = counting;
         if let Some(mut statement) = self.take(qid) {
             statement.rows += rows;
-            statement.spent += began.elapsed().saturating_sub(waited);
+            statement.elapsed += started.elapsed().saturating_sub(waited);
             match &reply {
                 Ok(PullReply::HasMore) => self.statements.push(statement),
                 Ok(PullReply::Done(summary)) => self.end(&statement, Ok(summary)),
@@ -354,8 +354,8 @@ impl Session for MeteredSession {
         reply
     }
 
-    fn announce(&mut self, ahead: Vec<PipelinedStatement>) {
-        self.session.announce(ahead);
+    fn announce(&mut self, pipeline: Vec<PipelinedStatement>) {
+        self.session.announce(pipeline);
     }
 
     fn supports_lookahead(&self) -> bool {
@@ -375,10 +375,10 @@ impl Session for MeteredSession {
         self.discard_all();
         self.transaction = false;
         match &reply {
-            Ok(_) => count(&self.metrics.own().committed),
+            Ok(_) => count(&self.metrics.shard().committed),
             Err(failure) => {
-                count(&self.metrics.own().commit_failed);
-                self.metrics.own().failed(failure);
+                count(&self.metrics.shard().commit_failed);
+                self.metrics.shard().record_failure(failure);
             }
         }
         reply
@@ -388,7 +388,7 @@ impl Session for MeteredSession {
         let reply = self.session.rollback().await;
         self.discard_all();
         self.transaction = false;
-        count(&self.metrics.own().rolled_back);
+        count(&self.metrics.shard().rolled_back);
         reply
     }
 
@@ -400,7 +400,7 @@ impl Session for MeteredSession {
         self.session.reset().await;
         self.discard_all();
         if std::mem::take(&mut self.transaction) {
-            count(&self.metrics.own().rolled_back);
+            count(&self.metrics.shard().rolled_back);
         }
     }
 
@@ -416,13 +416,13 @@ impl Session for MeteredSession {
 }
 
 /// Counts the records sent and the time spent waiting for the client.
-struct Counting<'a, R> {
+struct CountingSink<'a, R> {
     inner: &'a mut R,
     rows: u64,
     waited: Duration,
 }
 
-impl<R: RecordSink> RecordSink for Counting<'_, R> {
+impl<R: RecordSink> RecordSink for CountingSink<'_, R> {
     fn record(&mut self, values: &[Value], entities: &dyn Entities) {
         self.rows += 1;
         self.inner.record(values, entities);
@@ -439,17 +439,17 @@ impl<R: RecordSink> RecordSink for Counting<'_, R> {
 
     async fn flush_if_full(&mut self) -> io::Result<()> {
         // This is called after every batch, so the clock is read only if there is something to wait for.
-        let mut began = None;
+        let mut started = None;
         let mut flushing = pin!(self.inner.flush_if_full());
         let flushed = poll_fn(|cx| {
             let polled = flushing.as_mut().poll(cx);
             if polled.is_pending() {
-                began.get_or_insert_with(Instant::now);
+                started.get_or_insert_with(Instant::now);
             }
             polled
         })
         .await;
-        self.waited += began.map_or(Duration::ZERO, |began| began.elapsed());
+        self.waited += started.map_or(Duration::ZERO, |started| started.elapsed());
         flushed
     }
 }

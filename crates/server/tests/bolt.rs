@@ -149,10 +149,10 @@ fn statements_bookmarks_and_levels() {
         let rejected =
             run_query(&mut client, "CREATE", Some(&reading)).await.expect_err("the write succeeds");
         assert_eq!(rejected, "Neo.ClientError.Statement.AccessMode");
-        let elsewhere =
+        let other_database =
             TransactionOptions { database: Some(Arc::from("other")), ..TransactionOptions::default() };
         let rejected =
-            run_query(&mut client, "ONE", Some(&elsewhere)).await.expect_err("there is one database");
+            run_query(&mut client, "ONE", Some(&other_database)).await.expect_err("there is one database");
         assert_eq!(rejected, "Neo.ClientError.Database.DatabaseNotFound");
     });
 }

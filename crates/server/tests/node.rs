@@ -84,8 +84,8 @@ fn a_configuration_error_names_the_key() {
         let error = Config::from_json(&SETTINGS.replace(from, to)).expect_err("invalid configuration");
         assert!(error.to_string().contains(named), "{error}");
     }
-    let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    let address = taken.local_addr().expect("local address").to_string();
+    let occupied = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
+    let address = occupied.local_addr().expect("local address").to_string();
     let config = Config::from_json(
         &SETTINGS.replace("\"bolt\": \"127.0.0.1:0\"", &format!("\"bolt\": \"{address}\"")),
     );

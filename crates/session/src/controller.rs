@@ -28,7 +28,7 @@ pub async fn maintain_placement(node_context: Arc<NodeContext>, seed: Option<Str
     let mut leader = raft.leader();
     loop {
         leader.mark_seen();
-        if (node_context.catalog().is_initialized() || have_all_met(&node_context).await)
+        if (node_context.catalog().is_initialized() || all_members_connected(&node_context).await)
             && raft.current_leader() == Some(node_context.settings.node)
             && !node_context.catalog().is_placed_on(&raft.status().members)
         {
@@ -52,7 +52,7 @@ pub async fn maintain_placement(node_context: Arc<NodeContext>, seed: Option<Str
 
 /// Returns whether every member has contacted every other. No writes are allowed until then, because a member
 /// with a wiped disk could form a majority with one that has never seen it (decision 0354).
-async fn have_all_met(node_context: &NodeContext) -> bool {
+async fn all_members_connected(node_context: &NodeContext) -> bool {
     let members = node_context.system().raft.status().members;
     let Some(replicas) = node_context.replicas() else { return members.len() == 1 };
     let reports = replicas.fetch_reports().await;
@@ -78,7 +78,7 @@ pub async fn run_command(
         client: None,
     };
     let statement = Arc::new(Statement {
-        program: Program::Plan(Arc::new(Plan::of_command(procedure, arguments.len()))),
+        program: Program::Plan(Arc::new(Plan::for_command(procedure, arguments.len()))),
         parameters: Parameters { literals: arguments, ..Parameters::default() },
         memory_bytes_max: isize::MAX as usize,
         deadline: Some(Instant::now() + COMMAND_TIMEOUT),

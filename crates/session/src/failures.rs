@@ -35,9 +35,9 @@ pub fn stale_catalog() -> Failure {
 }
 
 /// The statement targets a different database from earlier statements in its transaction.
-pub fn database_mismatch(open: &str, wanted: &str) -> Failure {
+pub fn database_mismatch(open: &str, requested: &str) -> Failure {
     let message = format!(
-        "Accessing more than one database per transaction is not allowed. Attempted access to {wanted}, \
+        "Accessing more than one database per transaction is not allowed. Attempted access to {requested}, \
          currently using {open}. Run the statement in a separate transaction."
     );
     Failure::new(codes::ACCESS_MODE, gql::MULTIPLE_GRAPHS, message)
@@ -52,7 +52,7 @@ pub fn alias_after_command(alias: &str) -> Failure {
 }
 
 /// The statement uses several graphs outside a composite database.
-pub fn several_graphs(name: &str, is_dynamic: bool) -> Failure {
+pub fn multiple_graphs(name: &str, is_dynamic: bool) -> Failure {
     let (message, status) = if is_dynamic {
         ("Dynamic graph lookup not allowed here.", gql::GRAPH_FUNCTION_NEEDS_COMPOSITE)
     } else {
@@ -89,13 +89,13 @@ pub fn as_error(failure: Failure) -> ExecError {
         _ => ErrorKind::Query,
     };
     let detail = |key| match failure.diagnostics.get(key) {
-        Some(Value::String(text)) => interned(text),
+        Some(Value::String(text)) => intern(text),
         _ => "",
     };
     ExecError {
         kind,
-        code: interned(&failure.code),
-        gql_status: interned(&failure.gql_status),
+        code: intern(&failure.code),
+        gql_status: intern(&failure.gql_status),
         error_type: detail("_error_type"),
         detail: detail("_detail"),
         message: failure.message,
@@ -103,14 +103,14 @@ pub fn as_error(failure: Failure) -> ExecError {
 }
 
 /// Returns a `'static` copy of a string. Only used for error codes and names, which are few.
-pub fn interned(text: &str) -> &'static str {
-    static KEPT: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-    let mut known = KEPT.lock();
-    if let Some(cached) = known.get(text) {
+pub fn intern(text: &str) -> &'static str {
+    static INTERNED: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+    let mut strings = INTERNED.lock();
+    if let Some(cached) = strings.get(text) {
         return cached;
     }
     let cached: &'static str = Box::leak(text.into());
-    known.insert(cached);
+    strings.insert(cached);
     cached
 }
 
@@ -149,7 +149,7 @@ pub fn panicked_in_commit(id: PanicId) -> Failure {
 }
 
 /// The node running `CALL { } IN TRANSACTIONS` was lost.
-pub fn unknown_batches(node: u64, reason: &str) -> Failure {
+pub fn batch_outcome_unknown(node: u64, reason: &str) -> Failure {
     Failure::new(
         codes::COMMIT_FAILED,
         gql::OUTCOME_UNKNOWN,
@@ -189,7 +189,7 @@ pub fn after_commit(cause: &Failure, pipelined: usize) -> Failure {
     if pipelined > 0 {
         message += &format!(" The next {pipelined} statements on this connection may be committed too.");
     }
-    // The rest of a message may say that nothing was done, or advise a retry.
+    // The rest of the message may claim that the statement had no effect, or advise a retry.
     let reason = cause.message.split_inclusive(". ").next().unwrap_or_default().trim_end();
     message += &format!(" Its result could not be delivered: {reason}");
     Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, message).reporting_commit()
@@ -210,7 +210,7 @@ pub fn terminated_in_flight() -> Failure {
 }
 
 /// The statement already ran under this key, but its rows were not stored.
-pub fn rows_not_kept(index: LogIndex) -> Failure {
+pub fn rows_not_retained(index: LogIndex) -> Failure {
     Failure::new(
         codes::EXECUTION_FAILED,
         gql::UNEXPECTED_ERROR,
@@ -224,7 +224,7 @@ pub fn rows_not_kept(index: LogIndex) -> Failure {
 }
 
 /// The idempotency key was already used for a different transaction.
-pub fn key_misused(key: &str) -> Failure {
+pub fn key_reused(key: &str) -> Failure {
     Failure::new(
         codes::ARGUMENT_ERROR,
         gql::INVALID_VALUE_TYPE,
@@ -243,7 +243,7 @@ pub fn key_on_batches() -> Failure {
     )
 }
 
-/// Tells a forwarding member that its key did not and will not take effect.
+/// Reports to a forwarding member that its key did not and will not take effect.
 pub fn abandoned() -> Failure {
     Failure::new(
         codes::OUTDATED,
@@ -281,7 +281,7 @@ pub fn not_a_leader(node: u64, leader: u64) -> Failure {
 
 /// Returns whether a remote failure guarantees that the request had no effect and can be retried on the next
 /// leader.
-pub fn is_not_done(failure: &Failure) -> bool {
+pub fn had_no_effect(failure: &Failure) -> bool {
     match failure.code.as_str() {
         codes::NOT_A_LEADER | codes::LEASE_EXPIRED => true,
         codes::UNAVAILABLE => failure.gql_status != gql::LIMIT_REACHED,
@@ -347,13 +347,13 @@ pub fn not_logged_in() -> Failure {
 }
 
 /// Used for both a wrong password and an unknown user.
-pub fn wrong_credentials() -> Failure {
+pub fn invalid_credentials() -> Failure {
     let message = "The user name or the password is wrong, or the user is suspended.";
     Failure::new(codes::UNAUTHORIZED, gql::ACCESS_DENIED, message)
 }
 
 /// The token was rejected. The audit log has the reason.
-pub fn wrong_token() -> Failure {
+pub fn invalid_token() -> Failure {
     Failure::new(
         codes::UNAUTHORIZED,
         gql::ACCESS_DENIED,
@@ -398,14 +398,14 @@ pub fn user_removed(name: &str) -> Failure {
 }
 
 /// The user lost a privilege during the transaction. Retryable, because the transaction may not need it.
-pub fn rights_changed() -> Failure {
+pub fn privileges_changed() -> Failure {
     let message =
         "Run the transaction again: its user has lost a privilege since it began. Nothing was committed.";
     Failure::new(codes::OUTDATED, gql::ACCESS_DENIED, message)
 }
 
 /// The node's lease on `system` has expired.
-pub fn users_outdated(staleness_max: Duration) -> Failure {
+pub fn auth_lease_expired(staleness_max: Duration) -> Failure {
     let message = format!(
         "This node cannot authorize users: it has not heard from the leader of `system` within \
          security.staleness_max_ms ({}), or since it started. Use another node.",
@@ -481,10 +481,10 @@ mod tests {
     #[test]
     fn a_full_leader_disk_is_reported_without_retrying() {
         let full = from_rejection(&Rejection::NoSpace("the disk is full".into()));
-        assert!(!is_not_done(&full), "the client would be told that no leader is known");
+        assert!(!had_no_effect(&full), "the client would be told that no leader is known");
         assert!(full.message.contains("the disk is full"));
         for other in [no_leader(), stopping(), leader_lost(), not_a_leader(1, 2)] {
-            assert!(is_not_done(&other), "{}", other.message);
+            assert!(had_no_effect(&other), "{}", other.message);
         }
     }
 }

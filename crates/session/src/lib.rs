@@ -1,9 +1,9 @@
 //! Turns client requests into results. Implements [`samyama_api::Session`].
 //!
-//! 1. [`admit`] resolves the database of a statement, gets its plan from [`compile`], and asks [`security`] whether its user may run
-//!    it. One function does that for all statements.
-//! 2. [`run`] runs a read on a view, and submits a write to the writer of its [`database`]. If another member
-//!    leads, [`forward`] sends    the write there, so a client can send any statement to any member.
+//! 1. [`admit`] resolves a statement's database, gets its plan from [`compile`], and authorizes it with
+//!    [`security`]. All statements go through one function.
+//! 2. [`run`] runs reads on a view and submits writes to the [`database`]'s writer. On a follower,
+//!    [`forward`] sends writes to the leader, so any member accepts any statement.
 //!
 //! [`node`] holds the shared state: the open databases, the limits and the list of sessions.
 //! `node::resources` gives statements their [`memory`], the `sources` of LOAD CSV and the files to `spill`

@@ -94,7 +94,7 @@ pub const PASSWORD_CHARACTERS_MIN: usize = 8;
 pub const PYTHON_CALLS_MAX: usize = 256;
 
 /// The maximum number of compilations submitted by share-limited users. Additional ones queue fairly.
-pub const COMPILATIONS_OF_USERS_MAX: usize = 32;
+pub const USER_COMPILATIONS_MAX: usize = 32;
 
 /// Administrators may exceed each limit on connections, transactions and threads by this many.
 pub const ADMINISTRATOR_RESERVE: u64 = 8;
@@ -120,7 +120,7 @@ pub const CLOSE_GRACE: Duration = Duration::from_secs(2);
 
 /// A database retains plans, idempotency keys and effects that are not charged to any session. Their limits
 /// derive from the memory limit divided by this, so that one tenant's databases cannot fill a small node.
-pub const RETAINED_PARTS: u64 = 64;
+pub const RETAINED_DIVISOR: u64 = 64;
 
 /// The cap on that budget for keys.
 pub const RETAINED_BYTES_MAX: u64 = 128 * 1024 * 1024;
@@ -138,10 +138,10 @@ pub const COMMAND_BYTES_FREE: usize = 64 * 1024;
 pub const READY_ROWS_BYTES_FREE: usize = 64 * 1024;
 
 /// All histories together may use the memory limit divided by this.
-pub const HISTORY_PARTS: u64 = 16;
+pub const HISTORY_DIVISOR: u64 = 16;
 
 /// The divisor when memory is nearly full, so that deleting data frees space.
-pub const HISTORY_PARTS_WHEN_FULL: u64 = 64;
+pub const HISTORY_DIVISOR_WHEN_FULL: u64 = 64;
 
 /// The maximum time that a read may wait for changes.
 pub const CHANGES_WAIT_MAX: Duration = Duration::from_secs(60);

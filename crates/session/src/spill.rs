@@ -17,15 +17,15 @@ use crate::shares::tenant::Tenant;
 /// Queries leave this much of the disk free, because a node stops if its log cannot grow.
 const RESERVED_BYTES: u64 = 1 << 30;
 
-/// The space that the queries of one session may use.
+/// A session's spill space.
 #[derive(Clone)]
-pub struct Space {
+pub struct SpillDirectory {
     pub directory: Arc<Directory>,
     pub quota: Arc<Quota>,
     pub tenant: Arc<Tenant>,
 }
 
-impl SpillSpace for Space {
+impl SpillSpace for SpillDirectory {
     fn create(&self) -> Result<Box<dyn SpillFile>, ExecError> {
         let file = self.directory.temporary_file().map_err(rejection)?;
         Ok(Box::new(Blocks { file, space: self.clone(), bytes: 0, blocks: Vec::new(), permits: Vec::new() }))
@@ -41,7 +41,7 @@ fn rejection(reason: impl std::fmt::Display) -> ExecError {
 
 struct Blocks {
     file: File,
-    space: Space,
+    space: SpillDirectory,
     bytes: u64,
     /// The offset, the length and the checksum of each block.
     blocks: Vec<(u64, usize, u32)>,
@@ -52,7 +52,7 @@ impl SpillFile for Blocks {
     fn write(&mut self, block: &[u8]) -> Result<(), ExecError> {
         let (offset, length) = (self.bytes, block.len() as u64);
         self.bytes += length;
-        let Space { quota, tenant, .. } = &self.space;
+        let SpillDirectory { quota, tenant, .. } = &self.space;
         self.permits.push(quota.try_acquire(tenant, length).ok_or_else(|| {
             let mut error =
                 rejection(format!("limits.spill_bytes_max ({} bytes) is exhausted", quota.capacity));

@@ -149,7 +149,7 @@ pub async fn linearizable_read(
 /// Returns the rows of a read on the published view.
 pub fn read_rows(statement: &Statement, running: &Running) -> Option<Rows> {
     let view = running.replica.published().view.clone();
-    if view.is_outline() {
+    if view.is_schema_only() {
         // The node is loading a snapshot. A session would wait.
         return None;
     }

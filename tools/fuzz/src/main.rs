@@ -88,7 +88,7 @@ fn packstream(bytes: &[u8]) {
         drop(Request::read(&mut decoder, version, from_member, &limits));
     }
     if let Ok(row) = RecordReader::new(Arc::new(BundledZones)).read(bytes, &mut Default::default()) {
-        for dialect in [Dialect::of(Version::new(4, 4), false), Dialect::of(Version::new(5, 8), true)] {
+        for dialect in [Dialect::new(Version::new(4, 4), false), Dialect::new(Version::new(5, 8), true)] {
             let _ = write_record(&mut Vec::new(), &row, dialect, &NoEntities, &mut Default::default());
         }
     }

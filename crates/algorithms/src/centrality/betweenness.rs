@@ -10,7 +10,7 @@ use samyama_exec::ExecError;
 use crate::adjacency::Topology;
 use crate::computation::Computation;
 use crate::operands::input;
-use crate::paths::Cheapest;
+use crate::paths::HeapEntry;
 
 /// Scores are summed in fixed point, so the result is independent of source order.
 const UNITS_PER_PATH: f64 = (1u64 << 31) as f64;
@@ -78,10 +78,10 @@ impl BrandesSearch {
         for &node in self.order[1..].iter().rev() {
             let Reached { distance, paths } = self.nodes[node as usize];
             self.has_overflowed |= paths.is_infinite();
-            let ahead = graph.edges(node as usize).map(|(target, weight)| (self.nodes[target], weight));
-            let ahead =
-                ahead.filter(|(next, weight)| next.distance == distance + weight && next.distance > distance);
-            let dependency = paths * ahead.fold(0.0, |sum, (next, _)| sum + next.paths);
+            let successors = graph.edges(node as usize).map(|(target, weight)| (self.nodes[target], weight));
+            let successors = successors
+                .filter(|(next, weight)| next.distance == distance + weight && next.distance > distance);
+            let dependency = paths * successors.fold(0.0, |sum, (next, _)| sum + next.paths);
             self.nodes[node as usize].paths = (1.0 + dependency) / paths;
             self.sums[node as usize] += u128::from((dependency * UNITS_PER_PATH + 0.5) as u64);
         }
@@ -95,22 +95,22 @@ impl BrandesSearch {
         let (mut heap, mut visited) = (BinaryHeap::new(), 0);
         while let Some(&node) = self.order.get(visited) {
             visited += 1;
-            let own = self.nodes[node as usize];
+            let current = self.nodes[node as usize];
             for (target, weight) in graph.edges(node as usize) {
-                let (next, distance) = (&mut self.nodes[target], own.distance + weight);
+                let (next, distance) = (&mut self.nodes[target], current.distance + weight);
                 if distance < next.distance {
-                    *next = Reached { distance, paths: own.paths };
+                    *next = Reached { distance, paths: current.paths };
                     match graph.weights {
                         None => self.order.push(target as u32),
-                        Some(_) => heap.push(Cheapest(distance, target)),
+                        Some(_) => heap.push(HeapEntry(distance, target)),
                     }
-                } else if distance == next.distance && distance > own.distance {
-                    next.paths += own.paths;
+                } else if distance == next.distance && distance > current.distance {
+                    next.paths += current.paths;
                 }
             }
             let nearest = std::iter::from_fn(|| heap.pop())
-                .find(|Cheapest(cost, node)| *cost == self.nodes[*node].distance);
-            self.order.extend(nearest.map(|Cheapest(_, node)| node as u32));
+                .find(|HeapEntry(cost, node)| *cost == self.nodes[*node].distance);
+            self.order.extend(nearest.map(|HeapEntry(_, node)| node as u32));
         }
     }
 }

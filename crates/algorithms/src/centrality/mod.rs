@@ -1,4 +1,4 @@
-//! Scores for the importance of nodes. Each operation takes a `graph`, and returns the scores first.
+//! Centrality algorithms. Each takes a `graph`, and its first output is the scores.
 
 pub mod betweenness;
 pub mod closeness;

@@ -138,8 +138,8 @@ pub fn hits(input: Hits<'_>, job: &Computation<'_>) -> Result<(Vec<f64>, Vec<f64
     let reversed = graph.reversed(job)?;
     let incoming = reversed.as_ref().map_or(graph, OwnedTopology::borrow);
     let (mut authorities, mut hubs) = (vec![1.0; graph.node_count()], vec![1.0; graph.node_count()]);
-    let update = |scores: &mut [f64], along: Topology<'_>, others: &[f64]| {
-        job.fill(scores, |node| along.weighted_sum(node, others)).map(|()| normalize(scores))
+    let update = |scores: &mut [f64], topology: Topology<'_>, others: &[f64]| {
+        job.fill(scores, |node| topology.weighted_sum(node, others)).map(|()| normalize(scores))
     };
     for round in 0..rounds {
         job.begin_round(round, rounds)?;

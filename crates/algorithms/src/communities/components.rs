@@ -17,11 +17,11 @@ input! {
 }
 
 pub fn weak(input: WeakComponents<'_>, job: &Computation<'_>) -> Result<Vec<i64>, ExecError> {
-    let (graph, seeds) = (input.graph, Seeds::of(input.seeds, job)?);
+    let (graph, seeds) = (input.graph, Seeds::new(input.seeds, job)?);
     let threshold = input.threshold;
     let parents = seeds.map_or_else(|| (0..graph.node_count() as u32).collect(), Seeds::partition);
     let components =
-        union_find(graph, parents, |_, _, weight| threshold.is_none_or(|least| weight > least), job)?;
+        union_find(graph, parents, |_, _, weight| threshold.is_none_or(|min| weight > min), job)?;
     Ok(community_ids(&components, seeds))
 }
 
@@ -42,12 +42,12 @@ pub fn union_find(
     };
     for node in 0..graph.node_count() {
         job.step(graph.adjacency.degree(node))?;
-        let mut own = root(&mut parents, node);
+        let mut current = root(&mut parents, node);
         for (target, weight) in graph.edges(node) {
-            if parents[target] as usize != own && connects(node, target, weight) {
+            if parents[target] as usize != current && connects(node, target, weight) {
                 let other = root(&mut parents, target);
-                parents[own.max(other)] = own.min(other) as u32;
-                own = own.min(other);
+                parents[current.max(other)] = current.min(other) as u32;
+                current = current.min(other);
             }
         }
     }

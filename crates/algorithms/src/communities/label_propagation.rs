@@ -31,7 +31,7 @@ pub fn propagate(
     if (0..graph.node_count()).any(|node| !(0.0..=1e150).contains(&node_weight(node))) {
         return Err(job.failed("the weight of a node must be from 0 to 1e150"));
     }
-    let initial = match Seeds::of(input.seeds, job)? {
+    let initial = match Seeds::new(input.seeds, job)? {
         None => input.ids.to_vec(),
         Some(Seeds { values, first_free }) => values
             .iter()

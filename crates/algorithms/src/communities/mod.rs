@@ -3,8 +3,8 @@
 pub mod components;
 pub mod k_core;
 pub mod label_propagation;
+mod local_moving;
 pub mod modularity;
-mod moving;
 pub mod triangles;
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -22,7 +22,7 @@ struct Seeds<'a> {
 }
 
 impl<'a> Seeds<'a> {
-    fn of(seeds: Option<&'a [i64]>, job: &Computation<'_>) -> Result<Option<Self>, ExecError> {
+    fn new(seeds: Option<&'a [i64]>, job: &Computation<'_>) -> Result<Option<Self>, ExecError> {
         let Some(values) = seeds else { return Ok(None) };
         if let Some(seed) = values.iter().find(|seed| **seed != NO_INTEGER && !(0..1 << 62).contains(*seed)) {
             return Err(job.failed(&format!("a seed must be from 0 to 2^62, got {seed}")));
@@ -33,10 +33,10 @@ impl<'a> Seeds<'a> {
     /// Maps each node to the first node with the same seed.
     fn partition(self) -> Vec<u32> {
         let mut first = FxHashMap::default();
-        let own = |(seed, node): (&i64, u32)| {
+        let community = |(seed, node): (&i64, u32)| {
             if *seed == NO_INTEGER { node } else { *first.entry(*seed).or_insert(node) }
         };
-        self.values.iter().zip(0..).map(own).collect()
+        self.values.iter().zip(0..).map(community).collect()
     }
 }
 
@@ -48,9 +48,9 @@ fn community_ids(communities: &[u32], seeds: Option<Seeds<'_>>) -> Vec<i64> {
         let mut seeded: Vec<_> =
             seeds.values.iter().zip(communities).filter(|(seed, _)| **seed != NO_INTEGER).collect();
         seeded.sort_unstable();
-        let mut taken = FxHashSet::default();
+        let mut used = FxHashSet::default();
         for (seed, community) in seeded {
-            if ids[*community as usize] == NO_INTEGER && taken.insert(seed) {
+            if ids[*community as usize] == NO_INTEGER && used.insert(seed) {
                 ids[*community as usize] = *seed;
             }
         }

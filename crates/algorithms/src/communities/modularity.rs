@@ -6,7 +6,7 @@ use rustc_hash::FxHashMap;
 use samyama_exec::ExecError;
 
 use super::components::union_find;
-use super::moving::{Level, renumber};
+use super::local_moving::{Level, renumber};
 use super::{Seeds, community_ids};
 use crate::adjacency::{OwnedTopology, Topology};
 use crate::computation::Computation;
@@ -31,9 +31,9 @@ input! {
 
 /// A directed graph is treated as an undirected one.
 pub fn levels(input: ModularityLevels<'_>, job: &Computation<'_>) -> Result<Hierarchy, ExecError> {
-    let (directed, seeds) = (input.graph.validate_weights(job)?, Seeds::of(input.seeds, job)?);
+    let (directed, seeds) = (input.graph.validate_weights(job)?, Seeds::new(input.seeds, job)?);
     let undirected =
-        directed.reversed(job)?.map(|reversed| directed.joined(reversed.borrow(), job)).transpose()?;
+        directed.reversed(job)?.map(|reversed| directed.union(reversed.borrow(), job)).transpose()?;
     let graph = undirected.as_ref().map_or(directed, OwnedTopology::borrow);
     let search = ModularitySearch {
         levels: input.levels,

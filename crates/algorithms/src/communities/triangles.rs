@@ -45,9 +45,9 @@ pub fn triangles(
         new_state,
         |(is_neighbor, counts), first, chunk| {
             for node in first..first + chunk.len() {
-                let own = upward.neighbors(node);
-                own.iter().for_each(|second| is_neighbor[*second as usize] = true);
-                for &second in own {
+                let neighbors = upward.neighbors(node);
+                neighbors.iter().for_each(|second| is_neighbor[*second as usize] = true);
+                for &second in neighbors {
                     for &third in
                         upward.neighbors(second as usize).iter().filter(|third| is_neighbor[**third as usize])
                     {
@@ -56,7 +56,7 @@ pub fn triangles(
                             .for_each(|corner| counts[corner] += 1);
                     }
                 }
-                own.iter().for_each(|second| is_neighbor[*second as usize] = false);
+                neighbors.iter().for_each(|second| is_neighbor[*second as usize] = false);
             }
         },
     )?;
@@ -69,6 +69,6 @@ pub fn triangles(
         let degree = distinct(node).count() as f64;
         if counts[node] > 0 { 2.0 * counts[node] as f64 / (degree * (degree - 1.0)) } else { 0.0 }
     })?;
-    let total = counts.iter().map(|own| (*own).max(0) as usize).sum::<usize>() / 3;
+    let total = counts.iter().map(|count| (*count).max(0) as usize).sum::<usize>() / 3;
     Ok((counts, coefficients, total))
 }

@@ -5,47 +5,47 @@ use std::collections::BinaryHeap;
 use rustc_hash::FxHashSet;
 use samyama_exec::ExecError;
 
-use super::{Cheapest, ForestOutput, PathForest};
+use super::{ForestOutput, HeapEntry, PathForest};
 use crate::adjacency::Topology;
 use crate::array::Array;
 use crate::computation::Computation;
 use crate::operands::input;
 
 #[derive(Clone, Copy)]
-pub struct Arrival {
+pub struct NodeState {
     pub cost: f64,
     pub from: u32,
     /// The index of the relationship from the predecessor.
-    pub by: usize,
+    pub edge: usize,
     is_final: bool,
 }
 
-const UNREACHED: Arrival = Arrival { cost: f64::INFINITY, from: u32::MAX, by: 0, is_final: false };
+const UNREACHED: NodeState = NodeState { cost: f64::INFINITY, from: u32::MAX, edge: 0, is_final: false };
 
 /// A reusable search. Each run costs time proportional to what it visits.
 pub struct DijkstraSearch<'a> {
     graph: Topology<'a>,
-    pub arrivals: Vec<Arrival>,
+    pub states: Vec<NodeState>,
     touched: Vec<u32>,
-    heap: BinaryHeap<Cheapest>,
+    heap: BinaryHeap<HeapEntry>,
 }
 
 impl<'a> DijkstraSearch<'a> {
     pub fn new(graph: Topology<'a>) -> Self {
         Self {
             graph,
-            arrivals: vec![UNREACHED; graph.node_count()],
+            states: vec![UNREACHED; graph.node_count()],
             touched: Vec::new(),
             heap: BinaryHeap::new(),
         }
     }
 
     pub fn start(&mut self, source: usize, cost: f64) {
-        self.touched.drain(..).for_each(|node| self.arrivals[node as usize] = UNREACHED);
+        self.touched.drain(..).for_each(|node| self.states[node as usize] = UNREACHED);
         self.heap.clear();
-        self.arrivals[source].cost = cost;
+        self.states[source].cost = cost;
         self.touched.push(source as u32);
-        self.heap.push(Cheapest(cost, source));
+        self.heap.push(HeapEntry(cost, source));
     }
 
     /// Returns the next node whose cheapest path is known. `is_open` gets the index and the target of a relationship.
@@ -57,17 +57,17 @@ impl<'a> DijkstraSearch<'a> {
         job: &Computation<'_>,
     ) -> Result<Option<usize>, ExecError> {
         let nearest =
-            std::iter::from_fn(|| self.heap.pop()).find(|Cheapest(_, node)| !self.arrivals[*node].is_final);
-        let Some(Cheapest(_, node)) = nearest else { return Ok(None) };
+            std::iter::from_fn(|| self.heap.pop()).find(|HeapEntry(_, node)| !self.states[*node].is_final);
+        let Some(HeapEntry(_, node)) = nearest else { return Ok(None) };
         job.step(self.graph.adjacency.degree(node))?;
-        self.arrivals[node].is_final = true;
-        let own = self.arrivals[node].cost;
-        for ((target, weight), by) in self.graph.edges(node).zip(self.graph.adjacency.range(node)) {
-            let (arrival, cost) = (&mut self.arrivals[target], own + weight);
-            if cost < arrival.cost && !arrival.is_final && is_open(by, target) {
-                self.touched.extend(arrival.cost.is_infinite().then_some(target as u32));
-                *arrival = Arrival { cost, from: node as u32, by, is_final: false };
-                self.heap.push(Cheapest(cost + estimate(target), target));
+        self.states[node].is_final = true;
+        let base_cost = self.states[node].cost;
+        for ((target, weight), edge) in self.graph.edges(node).zip(self.graph.adjacency.range(node)) {
+            let (state, cost) = (&mut self.states[target], base_cost + weight);
+            if cost < state.cost && !state.is_final && is_open(edge, target) {
+                self.touched.extend(state.cost.is_infinite().then_some(target as u32));
+                *state = NodeState { cost, from: node as u32, edge, is_final: false };
+                self.heap.push(HeapEntry(cost + estimate(target), target));
             }
         }
         Ok(Some(node))
@@ -117,7 +117,7 @@ pub fn dijkstra(input: Dijkstra<'_>, job: &Computation<'_>) -> Result<ForestOutp
     while missing.as_ref().is_none_or(|missing| !missing.is_empty())
         && let Some(node) = search.settle(|_, _| true, estimate, job)?
     {
-        let Arrival { cost, from, .. } = search.arrivals[node];
+        let NodeState { cost, from, .. } = search.states[node];
         steps[node] = forest.add_step(node, steps.get(from as usize).copied().unwrap_or(-1), cost);
         if missing.as_mut().is_none_or(|missing| missing.remove(&node)) {
             forest.ends.push(steps[node]);

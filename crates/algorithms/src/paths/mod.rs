@@ -14,27 +14,27 @@ use crate::computation::Computation;
 use crate::operands::{FromOperand, IntoOperand, Operand, input};
 
 /// A min-heap entry for `BinaryHeap`, ordered by cost and then by node.
-pub struct Cheapest(pub f64, pub usize);
+pub struct HeapEntry(pub f64, pub usize);
 
-impl Ord for Cheapest {
+impl Ord for HeapEntry {
     fn cmp(&self, other: &Self) -> Ordering {
         other.0.total_cmp(&self.0).then(other.1.cmp(&self.1))
     }
 }
 
-impl PartialOrd for Cheapest {
+impl PartialOrd for HeapEntry {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for Cheapest {
+impl PartialEq for HeapEntry {
     fn eq(&self, other: &Self) -> bool {
         self.cmp(other).is_eq()
     }
 }
 
-impl Eq for Cheapest {}
+impl Eq for HeapEntry {}
 
 /// Paths stored as a forest of steps, so single-source shortest paths need only O(n) memory.
 #[derive(Default)]

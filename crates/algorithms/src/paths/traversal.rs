@@ -25,10 +25,10 @@ pub fn traverse(input: Traverse<'_>, job: &Computation<'_>) -> Result<ForestOutp
     let (adjacency, source) = (input.graph.adjacency, input.source);
     let (is_depth_first, depth_max) = (input.is_depth_first, input.depth_max);
     let targets = FxHashSet::from_iter(input.targets);
-    let (mut is_seen, mut pending) =
+    let (mut visited, mut pending) =
         (vec![false; adjacency.node_count()], VecDeque::from([(source as u32, 0u32)]));
     let (mut forest, mut last) = (PathForest::default(), -1);
-    is_seen[source] = true;
+    visited[source] = true;
     while let Some((node, depth)) = if is_depth_first { pending.pop_back() } else { pending.pop_front() } {
         job.step(adjacency.degree(node as usize))?;
         last = forest.add_step(node as usize, last, depth.into());
@@ -39,7 +39,7 @@ pub fn traverse(input: Traverse<'_>, job: &Computation<'_>) -> Result<ForestOutp
             let new = adjacency
                 .neighbors(node as usize)
                 .iter()
-                .filter(|target| !std::mem::replace(&mut is_seen[**target as usize], true));
+                .filter(|target| !std::mem::replace(&mut visited[**target as usize], true));
             pending.extend(new.map(|target| (*target, depth + 1)));
         }
     }

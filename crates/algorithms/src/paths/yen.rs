@@ -14,7 +14,7 @@ use crate::operands::input;
 #[derive(Clone, Copy)]
 struct YenStep {
     node: usize,
-    by: usize,
+    edge: usize,
     cost: f64,
 }
 
@@ -37,14 +37,14 @@ input! {
 /// Returns the paths in order of cost.
 pub fn yen(input: Yen<'_>, job: &Computation<'_>) -> Result<ForestOutput, ExecError> {
     let graph = input.graph.validate_weights(job)?;
-    let (target, wanted) = (input.target, input.k);
+    let (target, k) = (input.target, input.k);
     let (mut search, mut is_used) = (DijkstraSearch::new(graph), vec![false; graph.node_count()]);
     let mut complete = |start: &[YenStep], excluded: Vec<usize>| -> Result<Option<YenCandidate>, ExecError> {
         let spur = start[start.len() - 1];
         job.step(start.len())?;
         start.iter().for_each(|step| is_used[step.node] = true);
         search.start(spur.node, spur.cost);
-        let is_open = |by: usize, node: usize| !is_used[node] && !excluded.contains(&by);
+        let is_open = |edge: usize, node: usize| !is_used[node] && !excluded.contains(&edge);
         let is_found = loop {
             match search.settle(is_open, |_| 0.0, job)? {
                 Some(node) if node != target => {}
@@ -54,25 +54,25 @@ pub fn yen(input: Yen<'_>, job: &Computation<'_>) -> Result<ForestOutput, ExecEr
         start.iter().for_each(|step| is_used[step.node] = false);
         let (mut steps, mut node) = (start.to_vec(), target);
         while is_found && node != spur.node {
-            let arrival = search.arrivals[node];
-            steps.push(YenStep { node, by: arrival.by, cost: arrival.cost });
-            node = arrival.from as usize;
+            let state = search.states[node];
+            steps.push(YenStep { node, edge: state.edge, cost: state.cost });
+            node = state.from as usize;
         }
         steps[start.len()..].reverse();
         Ok(is_found.then_some(YenCandidate { steps, fixed: start.len(), excluded }))
     };
     // Keyed by the cost's bit pattern (which preserves order), the length and a serial number.
     let (mut candidates, mut serial, mut forest) = (BTreeMap::new(), 0, PathForest::default());
-    let mut next = complete(&[YenStep { node: input.source, by: 0, cost: 0.0 }], Vec::new())?;
+    let mut next = complete(&[YenStep { node: input.source, edge: 0, cost: 0.0 }], Vec::new())?;
     while let Some(YenCandidate { steps, fixed, excluded }) = next {
-        job.begin_round(forest.ends.len(), wanted)?;
+        job.begin_round(forest.ends.len(), k)?;
         job.grow_by(2 * size_of_val(&steps[..]))?;
         let end = steps.iter().fold(-1, |previous, step| forest.add_step(step.node, previous, step.cost));
         forest.ends.push(end);
-        let missing = wanted - forest.ends.len();
+        let missing = k - forest.ends.len();
         for length in (fixed..steps.len()).filter(|_| missing > 0) {
             let inherited = excluded.iter().copied().filter(|_| length == fixed);
-            let Some(found) = complete(&steps[..length], inherited.chain([steps[length].by]).collect())?
+            let Some(found) = complete(&steps[..length], inherited.chain([steps[length].edge]).collect())?
             else {
                 continue;
             };

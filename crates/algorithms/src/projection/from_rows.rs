@@ -58,7 +58,7 @@ input! {
     }
 }
 
-pub fn of_aggregation(input: ReadRows<'_>, job: &Computation<'_>) -> Result<ProjectionOutput, ExecError> {
+pub fn from_aggregation(input: ReadRows<'_>, job: &Computation<'_>) -> Result<ProjectionOutput, ExecError> {
     const KEYS: [&str; 6] = [
         "sourceNodeLabels",
         "sourceNodeProperties",
@@ -104,7 +104,10 @@ input! {
     }
 }
 
-pub fn of_queries(input: ReadQueries<'_>, job: &mut Computation<'_>) -> Result<ProjectionOutput, ExecError> {
+pub fn from_queries(
+    input: ReadQueries<'_>,
+    job: &mut Computation<'_>,
+) -> Result<ProjectionOutput, ExecError> {
     let (mut projection, validates) = (RowProjection::default(), input.validates);
     let parameters = if let Value::Map(map) = input.parameters { Arc::clone(map) } else { Arc::default() };
     let take = |row: &mut Map, column| row.remove(column).unwrap_or_default();
@@ -242,7 +245,7 @@ impl RowProjection {
         let mut labels: BTreeMap<_, Vec<u32>> = self
             .labels
             .into_iter()
-            .map(|(name, own)| (name, own.iter().map(|id| position(id) as u32).collect()))
+            .map(|(name, members)| (name, members.iter().map(|id| position(id) as u32).collect()))
             .collect();
         let mut has_label = vec![false; ids.len()];
         labels.values().flatten().for_each(|position| has_label[*position as usize] = true);
@@ -254,15 +257,16 @@ impl RowProjection {
             positions.dedup();
         }
         let mut properties = Vec::new();
-        for (key, given) in self.properties {
+        for (key, entries) in self.properties {
             job.step(ids.len())?;
             job.grow_by(ids.len() * 2 * size_of::<Value>())?;
-            let (mut values, mut is_given) = (vec![Value::Null; ids.len()], vec![false; ids.len()]);
-            given
+            let (mut values, mut is_set) = (vec![Value::Null; ids.len()], vec![false; ids.len()]);
+            entries
                 .into_iter()
-                .for_each(|(id, value)| (values[position(&id)], is_given[position(&id)]) = (value, true));
-            let owners =
-                labels.iter().filter(|(_, own)| own.iter().any(|position| is_given[*position as usize]));
+                .for_each(|(id, value)| (values[position(&id)], is_set[position(&id)]) = (value, true));
+            let owners = labels
+                .iter()
+                .filter(|(_, members)| members.iter().any(|position| is_set[*position as usize]));
             let owners = owners.map(|(name, _)| Arc::clone(name)).collect();
             let values = node_property_array(&key, values, job)?;
             properties.push((key, values, owners));

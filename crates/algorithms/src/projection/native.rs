@@ -41,7 +41,7 @@ pub fn nodes(
     let ids = sorted_union(by_label.iter().map(Vec::as_slice));
     check_node_count(ids.len(), job)?;
     let index = PositionIndex::new(&ids);
-    let positions = |own: Vec<i64>| own.into_iter().filter_map(|id| index.find(id)).collect();
+    let positions = |members: Vec<i64>| members.into_iter().filter_map(|id| index.find(id)).collect();
     let positions = by_label.into_iter().map(positions).collect();
     Ok((ids, positions))
 }
@@ -157,23 +157,23 @@ pub fn relationships(
         merge: ParallelMerge::new(input.aggregations.as_deref()),
         validates: input.validates,
     };
-    let mut pieces: Vec<_> = ids.chunks(CHUNK_NODES).map(|_| Err(String::new())).collect();
+    let mut chunks: Vec<_> = ids.chunks(CHUNK_NODES).map(|_| Err(String::new())).collect();
     job.in_parallel(
-        &mut pieces,
+        &mut chunks,
         1,
         || (),
-        |(), number, piece| {
-            piece[0] = scan.read(&ids[number * CHUNK_NODES..ids.len().min((number + 1) * CHUNK_NODES)]);
+        |(), number, chunk| {
+            chunk[0] = scan.read(&ids[number * CHUNK_NODES..ids.len().min((number + 1) * CHUNK_NODES)]);
         },
     )?;
-    let pieces = pieces.into_iter().collect::<Result<Vec<_>, _>>().map_err(|reason| job.failed(&reason))?;
+    let chunks = chunks.into_iter().collect::<Result<Vec<_>, _>>().map_err(|reason| job.failed(&reason))?;
     let is_undirected = input.orientation == "UNDIRECTED";
-    concatenated(pieces, is_undirected, scan.properties.len(), job).map(RelationshipArrays::into_output)
+    concat(chunks, is_undirected, scan.properties.len(), job).map(RelationshipArrays::into_output)
 }
 
 impl ProjectedType<'_> {
     fn read(&self, ids: &[i64]) -> Result<RelationshipArrays, String> {
-        let mut piece = RelationshipArrays::new(false, self.properties.len());
+        let mut chunk = RelationshipArrays::new(false, self.properties.len());
         let mut found: Vec<(u32, RelationshipId)> = Vec::new();
         for &id in ids {
             found.clear();
@@ -193,7 +193,7 @@ impl ProjectedType<'_> {
             }
             // These are a few sorted runs, which the stable sort merges.
             found.sort();
-            piece.push_node(&found, &self.merge, |property, relationship| {
+            chunk.push_node(&found, &self.merge, |property, relationship| {
                 let (name, key, default) = self.properties[property];
                 let value =
                     key.map_or(Value::Null, |key| self.graph.relationship_property(relationship, key));
@@ -201,25 +201,25 @@ impl ProjectedType<'_> {
                 Ok::<_, String>(if self.merge.counts(property) && !value.is_null() { 1.0 } else { weight })
             })?;
         }
-        Ok(piece)
+        Ok(chunk)
     }
 }
 
-fn concatenated(
-    pieces: Vec<RelationshipArrays>,
+fn concat(
+    chunks: Vec<RelationshipArrays>,
     is_undirected: bool,
     properties: usize,
     job: &Computation<'_>,
 ) -> Result<RelationshipArrays, ExecError> {
-    let count = pieces.iter().map(|piece| piece.adjacency.relationship_count()).sum();
+    let count = chunks.iter().map(|chunk| chunk.adjacency.relationship_count()).sum();
     let mut adjacency = Adjacency { targets: Vec::with_capacity(count), ..Adjacency::new(is_undirected) };
     let mut properties: Vec<_> = (0..properties).map(|_| Vec::with_capacity(count)).collect();
-    for piece in pieces {
-        job.step(piece.adjacency.relationship_count())?;
+    for chunk in chunks {
+        job.step(chunk.adjacency.relationship_count())?;
         let before = adjacency.targets.len();
-        adjacency.offsets.extend(piece.adjacency.offsets[1..].iter().map(|offset| before + offset));
-        adjacency.targets.extend(piece.adjacency.targets);
-        properties.iter_mut().zip(piece.properties).for_each(|(all, own)| all.extend(own));
+        adjacency.offsets.extend(chunk.adjacency.offsets[1..].iter().map(|offset| before + offset));
+        adjacency.targets.extend(chunk.adjacency.targets);
+        properties.iter_mut().zip(chunk.properties).for_each(|(all, members)| all.extend(members));
     }
     Ok(RelationshipArrays { adjacency, properties })
 }

@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 use samyama_exec::ExecError;
 
 use super::metrics::ComparedProperty;
-use super::{Similar, SimilarPairs, pairs};
+use super::{ScoredNode, SimilarPairs, pairs};
 use crate::array::Array;
 use crate::computation::Computation;
 use crate::operands::input;
@@ -20,7 +20,7 @@ const CHUNK_NODES: usize = 32;
 const LIST_LENGTH_MIN: usize = 10;
 
 /// A node's best neighbors so far, best first. The flag marks those whose own neighbors are unexplored.
-type NeighborList = Vec<(Similar, bool)>;
+type NeighborList = Vec<(ScoredNode, bool)>;
 
 /// Per-thread scratch space and counters.
 struct KnnWorker {
@@ -74,16 +74,16 @@ pub fn knn(input: Knn<'_>, job: &Computation<'_>) -> Result<(SimilarPairs, usize
         let workers = job.in_parallel(&mut lists, CHUNK_NODES, new_worker, |worker, first, chunk| {
             for (list, node) in chunk.iter_mut().zip(first..) {
                 let mut random = random_for(node);
-                let known = list.iter().map(|(known, _)| known.node as usize).chain([node]);
-                known.for_each(|known| worker.compared_with[known] = node as u32);
+                let existing = list.iter().map(|(existing, _)| existing.node as usize).chain([node]);
+                existing.for_each(|existing| worker.compared_with[existing] = node as u32);
                 while list.len() < length {
                     worker.offer(node, random.random_range(0..count));
                     worker.compare(node, list, length, &properties);
                 }
                 for &(middle, is_new) in &links[node] {
-                    let further =
-                        links[middle as usize].iter().filter(|(_, is_also_new)| is_new || *is_also_new);
-                    for other in further.map(|(other, _)| *other).chain([middle]) {
+                    let second_hop =
+                        links[middle as usize].iter().filter(|(_, is_other_new)| is_new || *is_other_new);
+                    for other in second_hop.map(|(other, _)| *other).chain([middle]) {
                         worker.offer(node, other as usize);
                     }
                 }
@@ -121,8 +121,8 @@ fn sampled_links(
             }
         }
     }
-    for (own, list) in links.iter_mut().zip(lists) {
-        own.extend(list.iter_mut().map(|(other, is_new)| (other.node, std::mem::take(is_new))));
+    for (current, list) in links.iter_mut().zip(lists) {
+        current.extend(list.iter_mut().map(|(other, is_new)| (other.node, std::mem::take(is_new))));
     }
     links
 }
@@ -148,7 +148,7 @@ impl KnnWorker {
         self.comparisons += self.candidates.len();
         for other in self.candidates.drain(..) {
             let sum: f64 = properties.iter().map(|property| property.similarity(node, other as usize)).sum();
-            let found = Similar { node: other, similarity: sum / properties.len() as f64 };
+            let found = ScoredNode { node: other, similarity: sum / properties.len() as f64 };
             if list.len() < length || list.pop_if(|(worst, _)| found.similarity > worst.similarity).is_some()
             {
                 list.insert(

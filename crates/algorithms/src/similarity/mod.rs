@@ -8,12 +8,12 @@ use std::cmp::Ordering;
 
 /// Another node, with its similarity.
 #[derive(Clone, Copy)]
-struct Similar {
+struct ScoredNode {
     node: u32,
     similarity: f64,
 }
 
-impl Similar {
+impl ScoredNode {
     /// Orders by descending similarity, then by position.
     fn best_first(&self, other: &Self) -> Ordering {
         other.similarity.total_cmp(&self.similarity).then(self.node.cmp(&other.node))
@@ -24,8 +24,8 @@ impl Similar {
 type SimilarPairs = (Vec<u32>, Vec<u32>, Vec<f64>);
 
 /// Unless `count_max` is 0, returns only that many of the best pairs, in descending order.
-fn pairs(lists: impl Iterator<Item = impl Iterator<Item = Similar>>, count_max: usize) -> SimilarPairs {
-    let mut all: Vec<(u32, Similar)> =
+fn pairs(lists: impl Iterator<Item = impl Iterator<Item = ScoredNode>>, count_max: usize) -> SimilarPairs {
+    let mut all: Vec<(u32, ScoredNode)> =
         lists.zip(0..).flat_map(|(list, node)| list.map(move |other| (node, other))).collect();
     if count_max > 0 {
         all.sort_by(|(_, a), (_, b)| b.similarity.total_cmp(&a.similarity));

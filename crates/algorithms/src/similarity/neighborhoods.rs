@@ -2,7 +2,7 @@
 
 use samyama_exec::ExecError;
 
-use super::{Similar, SimilarPairs, pairs};
+use super::{ScoredNode, SimilarPairs, pairs};
 use crate::adjacency::{OwnedTopology, Topology};
 use crate::computation::Computation;
 use crate::operands::input;
@@ -30,7 +30,7 @@ pub fn node_similarity(
     let original = input.graph.validate_weights(job)?;
     let (metric, cutoff, top_k) = (input.metric, input.cutoff, input.top_k);
     let (count, degrees) = (original.node_count(), input.degree_min..=input.degree_max);
-    let simple = original.simplified(job)?;
+    let simple = original.simplify(job)?;
     let graph = simple.borrow();
     let reversed = graph.reversed(job)?;
     let incoming = reversed.as_ref().map_or(graph, OwnedTopology::borrow);
@@ -62,23 +62,23 @@ pub fn node_similarity(
         &mut lists,
         CHUNK_NODES,
         new_state,
-        |(common, found): &mut (Vec<f64>, Vec<Similar>), first, chunk| {
+        |(common, found): &mut (Vec<f64>, Vec<ScoredNode>), first, chunk| {
             for (list, node) in chunk.iter_mut().zip(first..).filter(|(_, node)| !sizes[*node].is_nan()) {
                 found.clear();
                 for (target, weight) in graph.edges(node) {
                     for (other, other_weight) in incoming.edges(target) {
                         let shared = if is_cosine { weight * other_weight } else { weight.min(other_weight) };
                         if common[other] == 0.0 && shared > 0.0 {
-                            found.push(Similar { node: other as u32, similarity: 0.0 });
+                            found.push(ScoredNode { node: other as u32, similarity: 0.0 });
                         }
                         common[other] += shared;
                     }
                 }
                 // Only this cutoff admits nodes with no common neighbor, and the first few suffice.
                 let unrelated = (0..count).filter(|other| common[*other] == 0.0 && !sizes[*other].is_nan());
-                let wanted = if cutoff == 0.0 { top_k.saturating_add(1) } else { 0 };
+                let limit = if cutoff == 0.0 { top_k.saturating_add(1) } else { 0 };
                 found.extend(
-                    unrelated.take(wanted).map(|other| Similar { node: other as u32, similarity: 0.0 }),
+                    unrelated.take(limit).map(|other| ScoredNode { node: other as u32, similarity: 0.0 }),
                 );
                 found.retain_mut(|other| {
                     let shared = std::mem::take(&mut common[other.node as usize]);
@@ -88,10 +88,10 @@ pub fn node_similarity(
                         && !sizes[other.node as usize].is_nan()
                 });
                 if found.len() > top_k {
-                    found.select_nth_unstable_by(top_k, Similar::best_first);
+                    found.select_nth_unstable_by(top_k, ScoredNode::best_first);
                     found.truncate(top_k);
                 }
-                found.sort_unstable_by(Similar::best_first);
+                found.sort_unstable_by(ScoredNode::best_first);
                 *list = found.to_vec();
             }
         },

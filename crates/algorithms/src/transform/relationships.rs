@@ -98,13 +98,13 @@ impl RelationshipArrays {
         }
         let mut arrays = Self::new(is_undirected, properties.len());
         for node in 0..node_count {
-            let own = &mut entries[positions[node]..positions[node + 1]];
-            job.step(own.len())?;
-            own.sort_unstable();
+            let row = &mut entries[positions[node]..positions[node + 1]];
+            job.step(row.len())?;
+            row.sort_unstable();
             let value = |property: usize, index| {
                 Ok::<_, ExecError>(properties[property].get(index).copied().unwrap_or(f64::NAN))
             };
-            arrays.push_node(own, merge, value)?;
+            arrays.push_node(row, merge, value)?;
         }
         Ok(arrays)
     }

@@ -38,13 +38,13 @@ input! {
 pub fn scale(input: Scale<'_>) -> Vec<f64> {
     let values = input.values;
     let (mean, deviation) = mean_and_deviation(values);
-    let least = values.iter().copied().fold(f64::INFINITY, f64::min);
+    let min = values.iter().copied().fold(f64::INFINITY, f64::min);
     let greatest = values.iter().copied().fold(f64::NEG_INFINITY, f64::max);
     let (shift, divisor) = match input.scaler {
         "LOG" => return values.iter().map(|value| value.ln()).collect(),
-        "MINMAX" => (least, greatest - least),
-        "MAX" => (0.0, greatest.abs().max(least.abs())),
-        "MEAN" => (mean, greatest - least),
+        "MINMAX" => (min, greatest - min),
+        "MAX" => (0.0, greatest.abs().max(min.abs())),
+        "MEAN" => (mean, greatest - min),
         "STDSCORE" => (mean, deviation),
         "CENTER" => (mean, 1.0),
         "L1NORM" => (0.0, values.iter().map(|value| value.abs()).sum()),
@@ -62,7 +62,8 @@ input! {
     }
 }
 
-/// Returns the communities renumbered from 0, their sizes, and the positions of the nodes in those of at least `size_min`.
+/// Returns the communities renumbered from 0, their sizes, and the positions of the nodes in communities with
+/// at least `size_min` members.
 pub fn group(input: GroupCommunities<'_>) -> (Vec<i64>, Vec<i64>, Vec<i64>) {
     let (mut numbers, mut sizes) = (FxHashMap::default(), Vec::<i64>::new());
     let renumber = |community: &i64| {
@@ -73,12 +74,12 @@ pub fn group(input: GroupCommunities<'_>) -> (Vec<i64>, Vec<i64>, Vec<i64>) {
     };
     let consecutive: Vec<_> = input.communities.iter().map(renumber).collect();
     let size_min = input.size_min;
-    let kept: Vec<i64> = (0..)
+    let selected: Vec<i64> = (0..)
         .zip(&consecutive)
         .filter(|(_, number)| sizes[**number as usize] >= size_min)
         .map(|(at, _)| at)
         .collect();
-    (consecutive, sizes, kept)
+    (consecutive, sizes, selected)
 }
 
 #[cfg(test)]
@@ -87,11 +88,11 @@ mod tests {
 
     #[test]
     fn quantiles_use_the_nearest_rank() {
-        let of = |values| {
+        let compute = |values| {
             distribution(Distribution { values: &Array::Integers(values), fractions: vec![0.0, 0.5, 1.0] })
         };
-        assert_eq!(of(vec![9, 2, 4, 4, 4, 5, 5, 7]), (40.0, 2.0, [2.0, 4.0, 9.0].into()));
-        assert_eq!(of(vec![]), (0.0, 0.0, [0.0; 3].into()));
+        assert_eq!(compute(vec![9, 2, 4, 4, 4, 5, 5, 7]), (40.0, 2.0, [2.0, 4.0, 9.0].into()));
+        assert_eq!(compute(vec![]), (0.0, 0.0, [0.0; 3].into()));
     }
 
     #[test]

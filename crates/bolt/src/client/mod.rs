@@ -75,10 +75,10 @@ pub struct Client<S = TcpStream> {
 
 fn credentials(client_config: &ClientOptions) -> Vec<(&'static str, Value)> {
     let Auth { scheme, principal, credentials } = &client_config.auth;
-    let given = [("principal", principal), ("credentials", credentials)];
-    let given = given.into_iter().filter_map(|(key, text)| Some((key, text.clone()?)));
+    let fields = [("principal", principal), ("credentials", credentials)];
+    let fields = fields.into_iter().filter_map(|(key, text)| Some((key, text.clone()?)));
     let scheme = ("scheme", Arc::clone(scheme));
-    std::iter::once(scheme).chain(given).map(|(key, text)| (key, Value::String(text))).collect()
+    std::iter::once(scheme).chain(fields).map(|(key, text)| (key, Value::String(text))).collect()
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
@@ -101,7 +101,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
             ));
         }
         let Some(version) =
-            handshake::chosen(response).filter(|selected| client_config.versions.contains(selected))
+            handshake::decode_choice(response).filter(|selected| client_config.versions.contains(selected))
         else {
             let versions: Vec<_> = client_config.versions.iter().map(Version::to_string).collect();
             return Err(ClientError::Protocol(format!(
@@ -112,7 +112,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let mut client = Client {
             stream,
             version,
-            dialect: Dialect::of(version, client_config.utc_patch).without_placeholders(),
+            dialect: Dialect::new(version, client_config.utc_patch).without_placeholders(),
             dechunker: Dechunker::new(),
             interner: Interner::new(),
             out: Vec::new(),
@@ -276,11 +276,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.response_within(|_| true).await
     }
 
-    /// Waits for the next response, calling `may_hold` before each read with the number of bytes buffered so
+    /// Waits for the next response, calling `try_reserve` before each read with the number of bytes buffered so
     /// far.
     pub async fn response_within(
         &mut self,
-        mut may_hold: impl FnMut(usize) -> bool,
+        mut try_reserve: impl FnMut(usize) -> bool,
     ) -> Result<Response<'_>, ClientError> {
         self.current.clear();
         self.current.shrink_to(IDLE_BUFFER_BYTES);
@@ -292,7 +292,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
                 self.dechunker.shrink(IDLE_BUFFER_BYTES);
                 break;
             }
-            if !may_hold(self.dechunker.pending_bytes()) {
+            if !try_reserve(self.dechunker.pending_bytes()) {
                 return Err(ClientError::NoMemory);
             }
             if self.read().await? == 0 {

@@ -14,9 +14,9 @@
 
 mod connect;
 mod connection;
+mod counters;
 mod request;
 mod spec;
-mod tally;
 
 use std::io;
 use std::sync::{Arc, Barrier};
@@ -28,14 +28,14 @@ use tokio::runtime::Builder;
 use tokio::task::LocalSet;
 
 use self::connection::Driver;
+use self::counters::LoadCounters;
 use self::request::Requests;
-use self::tally::LoadCounters;
 use crate::client::{Client, ClientError, ClientOptions};
 use crate::version::Version;
 
 pub use self::connect::{Connect, Plain};
+pub use self::counters::{Latency, Report};
 pub use self::spec::{Generator, Spec};
-pub use self::tally::{Latency, Report};
 
 #[derive(Debug, Error)]
 pub enum LoadError {
@@ -59,19 +59,23 @@ pub fn run<C: Connect>(spec: &Spec, connect: &C) -> Result<Report, LoadError> {
     spec.check().map_err(LoadError::Spec)?;
     let requests = Arc::new(Requests::new(spec).map_err(LoadError::Spec)?);
     let ready = Barrier::new(spec.threads);
-    let tallies: Result<Vec<LoadCounters>, LoadError> = thread::scope(|scope| {
+    let per_thread: Result<Vec<LoadCounters>, LoadError> = thread::scope(|scope| {
         let threads: Vec<_> = (0..spec.threads)
             .map(|number| {
                 let (requests, ready) = (Arc::clone(&requests), &ready);
                 scope.spawn(move || run_thread(spec, connect, number, requests, ready))
             })
             .collect();
-        threads.into_iter().map(|thread| thread.join().unwrap_or_else(|_| Err(died()))).collect()
+        threads.into_iter().map(|thread| thread.join().unwrap_or_else(|_| Err(thread_panicked()))).collect()
     });
-    Ok(LoadCounters::report(tallies?, Duration::from_millis(spec.duration_ms), spec.requests_max.is_some()))
+    Ok(LoadCounters::report(
+        per_thread?,
+        Duration::from_millis(spec.duration_ms),
+        spec.requests_max.is_some(),
+    ))
 }
 
-fn died() -> LoadError {
+fn thread_panicked() -> LoadError {
     LoadError::Io(io::Error::other("a thread of the load generator panicked"))
 }
 
@@ -96,34 +100,34 @@ fn run_thread<C: Connect>(
     let window = Window { from, until: from + Duration::from_millis(spec.duration_ms) };
     let streams = connected?;
     let local = LocalSet::new();
-    let tally = local.block_on(&runtime, async move {
-        let tally = tally::shared(window, spec.duration_ms);
+    let counters = local.block_on(&runtime, async move {
+        let counters = counters::shared(window, spec.duration_ms);
         let drivers: Vec<_> = streams
             .into_iter()
             .map(|(number, stream)| {
                 let driver = Driver::new(stream, Arc::clone(&requests), number, spec.depth, window);
-                tokio::task::spawn_local(driver.run(std::rc::Rc::clone(&tally)))
+                tokio::task::spawn_local(driver.run(std::rc::Rc::clone(&counters)))
             })
             .collect();
         let warm = tokio::task::spawn_local(async move {
             tokio::time::sleep_until(window.from.into()).await;
-            tally::thread_cpu_ns()
+            counters::thread_cpu_ns()
         });
         for driver in drivers {
             if driver.await.is_err() {
-                return Err(died());
+                return Err(thread_panicked());
             }
         }
-        let mut tally = LoadCounters::take_from(&tally);
+        let mut counters = LoadCounters::take_from(&counters);
         // There is no CPU time to report if all requests completed during warm-up.
         if warm.is_finished()
             && let Ok(cpu_before_ns) = warm.await
         {
-            tally.cpu_ns = tally::thread_cpu_ns().saturating_sub(cpu_before_ns);
+            counters.cpu_ns = counters::thread_cpu_ns().saturating_sub(cpu_before_ns);
         }
-        Ok(tally)
+        Ok(counters)
     })?;
-    Ok(tally)
+    Ok(counters)
 }
 
 /// Opens one thread's connections and returns them with their global indexes.

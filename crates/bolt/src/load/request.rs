@@ -18,15 +18,15 @@ const VERSION: Version = Version::new(5, 8);
 /// The request generator, shared by all connections.
 pub(super) struct Requests {
     /// The RUN message up to its parameters, without the chunk header.
-    head: Vec<u8>,
+    prefix: Vec<u8>,
     parameters: Vec<Parameter>,
     /// The transaction options that end the RUN message, one entry per database.
-    tails: Vec<Vec<u8>>,
+    suffixes: Vec<Vec<u8>>,
     /// A complete PULL message.
     pull: Vec<u8>,
     seed: u64,
     /// The remaining request budget, or None if unlimited.
-    left: Option<AtomicU64>,
+    remaining: Option<AtomicU64>,
 }
 
 struct Parameter {
@@ -47,14 +47,14 @@ enum ValueSource {
 
 impl Requests {
     pub fn new(spec: &Spec) -> Result<Self, String> {
-        let mut head = Vec::new();
-        let mut encoder = Encoder::new(&mut head);
+        let mut prefix = Vec::new();
+        let mut encoder = Encoder::new(&mut prefix);
         encoder.structure(tag::RUN, 3);
         encoder.string(&spec.statement);
         encoder.dictionary(spec.parameters.len());
         let parameters = spec.parameters.iter().map(|(name, generator)| Parameter {
             key: encoded(|encoder| encoder.string(name)),
-            source: ValueSource::of(generator),
+            source: ValueSource::new(generator),
         });
         let parameters = parameters.collect();
         let mut options = TransactionOptions { read_only: spec.read_only, ..TransactionOptions::default() };
@@ -62,39 +62,39 @@ impl Requests {
             let level = Value::from(level.as_str());
             options.metadata = Arc::new(Map::from_pairs([(Arc::from("samyama.read"), level)]));
         }
-        let (mut tails, mut pull) = (Vec::new(), Vec::new());
-        let dialect = Dialect::of(VERSION, false);
+        let (mut suffixes, mut pull) = (Vec::new(), Vec::new());
+        let dialect = Dialect::new(VERSION, false);
         for number in 0..spec.databases.len().max(1) {
             options.database = spec.databases.get(number).map(|name| name.as_str().into());
             let mut tail = Vec::new();
             write_options(&mut tail, &options, VERSION, dialect).map_err(|error| error.to_string())?;
-            tails.push(tail);
+            suffixes.push(tail);
         }
         let mut all = Summary::begin(&mut pull, tag::PULL, dialect);
         all.key("n").integer(-1);
         all.end();
         Ok(Self {
-            head,
+            prefix,
             parameters,
-            tails,
+            suffixes,
             pull,
             seed: spec.seed,
-            left: spec.requests_max.map(AtomicU64::new),
+            remaining: spec.requests_max.map(AtomicU64::new),
         })
     }
 
     /// Takes one request from the budget. Returns false if it is exhausted.
     pub fn take(&self) -> bool {
-        let fewer = |left: u64| left.checked_sub(1);
-        self.left
-            .as_ref()
-            .is_none_or(|left| left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fewer).is_ok())
+        let decrement = |remaining: u64| remaining.checked_sub(1);
+        self.remaining.as_ref().is_none_or(|remaining| {
+            remaining.fetch_update(Ordering::Relaxed, Ordering::Relaxed, decrement).is_ok()
+        })
     }
 
     /// Appends a request for the given connection to `out`.
     pub fn write(&self, out: &mut Vec<u8>, connection: usize, random: &Random) {
         let message = begin_message(out);
-        out.extend_from_slice(&self.head);
+        out.extend_from_slice(&self.prefix);
         for parameter in &self.parameters {
             out.extend_from_slice(&parameter.key);
             match &parameter.source {
@@ -107,7 +107,7 @@ impl Requests {
                 ValueSource::Constant(bytes) => out.extend_from_slice(bytes),
             }
         }
-        out.extend_from_slice(&self.tails[connection % self.tails.len()]);
+        out.extend_from_slice(&self.suffixes[connection % self.suffixes.len()]);
         end_message(out, message);
         out.extend_from_slice(&self.pull);
     }
@@ -119,7 +119,7 @@ impl Requests {
 }
 
 impl ValueSource {
-    fn of(generator: &Generator) -> Self {
+    fn new(generator: &Generator) -> Self {
         match generator {
             Generator::Sequence { from } => ValueSource::Sequence(AtomicI64::new(*from)),
             Generator::Random { from, until } => {

@@ -22,7 +22,7 @@ pub struct Pull {
     pub qid: Option<i64>,
 }
 
-fn wrong(message: String) -> DecodeError {
+fn invalid(message: String) -> DecodeError {
     DecodeError::Field(message)
 }
 
@@ -42,8 +42,8 @@ impl Pull {
         let n = match n {
             Some(-1) => None,
             Some(n) if n > 0 => Some(n.unsigned_abs()),
-            Some(n) => return Err(wrong(format!("'n' must be -1 or greater than 0, not {n}"))),
-            None => return Err(wrong("'n', the number of records to fetch, is missing".to_owned())),
+            Some(n) => return Err(invalid(format!("'n' must be -1 or greater than 0, not {n}"))),
+            None => return Err(invalid("'n', the number of records to fetch, is missing".to_owned())),
         };
         Ok(Self { n, qid: qid.filter(|qid| *qid != -1) })
     }
@@ -63,7 +63,7 @@ pub(super) fn read_options(
             "tx_timeout" => {
                 let timeout = decoder.integer()?;
                 let timeout = u64::try_from(timeout)
-                    .map_err(|_| wrong(format!("'tx_timeout' must not be negative, got {timeout}")))?;
+                    .map_err(|_| invalid(format!("'tx_timeout' must not be negative, got {timeout}")))?;
                 options.timeout_ms = Some(timeout);
             }
             "tx_metadata" if decoder.take_null() => {}
@@ -73,7 +73,7 @@ pub(super) fn read_options(
                     Some("r") => true,
                     Some("w") | None => false,
                     Some(other) => {
-                        return Err(wrong(format!("'mode' must be \"r\" or \"w\", not \"{other}\"")));
+                        return Err(invalid(format!("'mode' must be \"r\" or \"w\", not \"{other}\"")));
                     }
                 }
             }
@@ -112,7 +112,7 @@ fn read_text(decoder: &mut Decoder<'_, '_>, key: &str) -> Result<Option<Arc<str>
     match decoder.value()? {
         Value::Null => Ok(None),
         Value::String(text) => Ok(Some(text)),
-        other => Err(wrong(format!("'{key}' must be a string, not {}", other.type_name()))),
+        other => Err(invalid(format!("'{key}' must be a string, not {}", other.type_name()))),
     }
 }
 
@@ -120,13 +120,15 @@ fn read_strings(decoder: &mut Decoder<'_, '_>, key: &str) -> Result<Vec<Arc<str>
     let list = match decoder.value()? {
         Value::Null => return Ok(Vec::new()),
         Value::List(list) => list,
-        other => return Err(wrong(format!("'{key}' must be a list of strings, not {}", other.type_name()))),
+        other => {
+            return Err(invalid(format!("'{key}' must be a list of strings, not {}", other.type_name())));
+        }
     };
     list.iter()
         .map(|value| match value {
             Value::String(text) => Ok(Arc::clone(text)),
             other => {
-                Err(wrong(format!("'{key}' must be a list of strings, but contains {}", other.type_name())))
+                Err(invalid(format!("'{key}' must be a list of strings, but contains {}", other.type_name())))
             }
         })
         .collect()

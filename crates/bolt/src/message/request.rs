@@ -74,7 +74,7 @@ impl Request {
         limits: &ProtocolLimits,
     ) -> Result<Request, DecodeError> {
         let (tag, fields) = decoder.structure()?;
-        let (kind, fields_expected) = known(tag, version, from_member).ok_or_else(|| {
+        let (kind, fields_expected) = from_tag(tag, version, from_member).ok_or_else(|| {
             DecodeError::Field(format!("0x{tag:02X} is not a valid message in Bolt {version}"))
         })?;
         if fields != fields_expected {
@@ -98,7 +98,7 @@ impl Request {
     }
 }
 
-fn known(tag: u8, version: Version, from_member: bool) -> Option<(RequestKind, usize)> {
+fn from_tag(tag: u8, version: Version, from_member: bool) -> Option<(RequestKind, usize)> {
     Some(match tag {
         tag::HELLO => (RequestKind::Hello, 1),
         tag::LOGON if version.has_logon() => (RequestKind::Logon, 1),

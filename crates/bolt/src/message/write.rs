@@ -55,7 +55,7 @@ impl<'a> Summary<'a> {
     }
 
     /// Writes a pair, and returns the encoded value.
-    pub fn value_kept(&mut self, key: &str, value: &Value) -> Result<Vec<u8>, EncodeError> {
+    pub fn value_and_bytes(&mut self, key: &str, value: &Value) -> Result<Vec<u8>, EncodeError> {
         self.key(key);
         let start = self.out.len();
         write_value(self.out, value, self.dialect, &NoEntities, RESPONSE_NESTING_DEPTH_MAX)?;
@@ -105,7 +105,7 @@ pub(crate) fn write_request_run(
     Ok(())
 }
 
-/// Appends the dictionary of transaction options. Options that are not set are left out.
+/// Appends the dictionary of transaction options. Unset options are omitted.
 pub(crate) fn write_options(
     out: &mut Vec<u8>,
     options: &TransactionOptions,
@@ -134,9 +134,9 @@ pub(crate) fn write_options(
         (FORWARD, (!options.forward.is_null()).then(|| options.forward.clone())),
         (PARENT_SESSION, options.parent_session.map(Value::Integer)),
     ];
-    let given = || entries.iter().filter_map(|(key, value)| Some((key, value.as_ref()?)));
-    Encoder::new(out).dictionary(given().count());
-    given().try_for_each(|(key, value)| {
+    let fields = || entries.iter().filter_map(|(key, value)| Some((key, value.as_ref()?)));
+    Encoder::new(out).dictionary(fields().count());
+    fields().try_for_each(|(key, value)| {
         Encoder::new(out).string(key);
         write_value(out, value, dialect, &NoEntities, RESULT_NESTING_DEPTH_MAX)
     })
@@ -168,7 +168,7 @@ mod tests {
             parent_session: Some(-8),
         };
         let (mut bytes, mut interner, version) = (Vec::new(), Interner::new(), Version::new(5, 8));
-        write_options(&mut bytes, &options, version, Dialect::of(version, true)).unwrap();
+        write_options(&mut bytes, &options, version, Dialect::new(version, true)).unwrap();
         let read = read_options(&mut Decoder::new(&bytes, 8, &mut interner, &UtcOnly), true)
             .expect("`write_options` counts every option in `pairs`");
         assert_eq!(

@@ -14,7 +14,7 @@ use super::marker;
 use super::zones::Zones;
 
 /// Maximum number of elements to preallocate.
-const LIST_CAPACITY_FIRST: usize = 1024;
+const INITIAL_LIST_CAPACITY: usize = 1024;
 
 /// Memory overhead of a list or dictionary.
 const CONTAINER_BYTES: usize = 64;
@@ -228,7 +228,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
     fn list_after(&mut self, first: u8) -> Result<Value, DecodeError> {
         let length = self.list_length(first)?;
         self.descend(|decoder| {
-            let mut values = Vec::with_capacity(length.min(LIST_CAPACITY_FIRST));
+            let mut values = Vec::with_capacity(length.min(INITIAL_LIST_CAPACITY));
             for _ in 0..length {
                 values.push(decoder.value()?);
             }
@@ -242,7 +242,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
             return Ok(Map::new());
         }
         self.descend(|decoder| {
-            let mut pairs = Vec::with_capacity(length.min(LIST_CAPACITY_FIRST));
+            let mut pairs = Vec::with_capacity(length.min(INITIAL_LIST_CAPACITY));
             for _ in 0..length {
                 let key = decoder.string()?;
                 pairs.push((decoder.interner.key(key), decoder.value()?));

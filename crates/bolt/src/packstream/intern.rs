@@ -43,7 +43,7 @@ fn intern(slots: &mut Vec<Option<Arc<str>>>, slot_count: usize, bytes_max: usize
     }
     let slot = &mut slots[fingerprint(text.as_bytes()) as usize % slot_count];
     match slot {
-        Some(known) if known.as_ref() == text => Arc::clone(known),
+        Some(existing) if existing.as_ref() == text => Arc::clone(existing),
         _ => {
             let fresh: Arc<str> = Arc::from(text);
             *slot = Some(Arc::clone(&fresh));

@@ -1,8 +1,8 @@
 //! Decodes the structures of the Bolt protocol into values.
 //!
-//! A server accepts temporal values, durations, points and vectors. A client also accepts nodes, relationships and
-//! paths, as copies ([`Copied`]). Datetimes are accepted in both forms, with UTC seconds and with local seconds,
-//! whatever was negotiated.
+//! A server accepts temporal values, durations, points and vectors. A client also accepts nodes,
+//! relationships and paths, as copies ([`Copied`]). Datetimes are accepted in both forms, with UTC seconds
+//! and with local seconds, regardless of the negotiated version.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ impl Decoder<'_, '_> {
     pub(super) fn structure_value(&mut self, tag: u8, fields: usize) -> Result<Value, DecodeError> {
         Ok(match (tag, fields) {
             (tag::DATE, 1) => {
-                let days = self.within("a date's days", -DAYS_MAX..=DAYS_MAX)?;
+                let days = self.check_range("a date's days", -DAYS_MAX..=DAYS_MAX)?;
                 Value::Date(Date { days })
             }
             (tag::TIME, 2) => {
@@ -105,9 +105,9 @@ impl Decoder<'_, '_> {
         let (Value::Bytes(marker), Value::Bytes(bytes)) = (self.value()?, self.value()?) else {
             return Err(DecodeError::InvalidValue("both fields of a vector must be byte arrays".to_owned()));
         };
-        let known = COORDINATES.iter().position(|known| [*known] == *marker);
+        let index = COORDINATES.iter().position(|byte| [*byte] == *marker);
         let at =
-            known.ok_or_else(|| DecodeError::InvalidValue("unknown vector coordinate type".to_owned()))?;
+            index.ok_or_else(|| DecodeError::InvalidValue("unknown vector coordinate type".to_owned()))?;
         let vector = TypedVector::from_bytes(CoordinateType::ALL[at], &bytes);
         vector.map(Value::from).map_err(|reason| DecodeError::InvalidValue(reason.to_string()))
     }
@@ -178,16 +178,16 @@ impl Decoder<'_, '_> {
             let id = self.integer()?;
             relationships.push(self.unbound_relationship(id, fields == 4)?);
         }
-        let wrong = || DecodeError::InvalidValue("a path index is out of range".to_owned());
-        let mut from = nodes.first().ok_or_else(wrong)?;
+        let invalid = || DecodeError::InvalidValue("a path index is out of range".to_owned());
+        let mut from = nodes.first().ok_or_else(invalid)?;
         let mut parts = vec![Arc::clone(from)];
         for _ in 0..self.list()? / 2 {
             let (number, node) = (self.integer()?, self.integer()?);
             let position =
                 usize::try_from(number.unsigned_abs()).ok().and_then(|number| number.checked_sub(1));
             let relationship =
-                position.and_then(|position| relationships.get(position)).ok_or_else(wrong)?.clone();
-            let node = usize::try_from(node).ok().and_then(|node| nodes.get(node)).ok_or_else(wrong)?;
+                position.and_then(|position| relationships.get(position)).ok_or_else(invalid)?.clone();
+            let node = usize::try_from(node).ok().and_then(|node| nodes.get(node)).ok_or_else(invalid)?;
             let (before, after) = (from.id().unwrap_or(-1), node.id().unwrap_or(-1));
             let ends = if number > 0 { (before, after) } else { (after, before) };
             parts.extend([Arc::new(with_endpoints(relationship, ends)), Arc::clone(node)]);
@@ -214,25 +214,25 @@ impl Decoder<'_, '_> {
     }
 
     fn time_of_day(&mut self) -> Result<u64, DecodeError> {
-        let nanoseconds = self.within("the nanoseconds of a time", 0..=NANOSECONDS_PER_DAY - 1)?;
+        let nanoseconds = self.check_range("the nanoseconds of a time", 0..=NANOSECONDS_PER_DAY - 1)?;
         Ok(nanoseconds.unsigned_abs())
     }
 
     fn nanoseconds(&mut self) -> Result<u32, DecodeError> {
-        let nanoseconds = self.within("nanoseconds", 0..=NANOSECONDS_PER_SECOND - 1)?;
+        let nanoseconds = self.check_range("nanoseconds", 0..=NANOSECONDS_PER_SECOND - 1)?;
         Ok(nanoseconds as u32)
     }
 
     fn seconds(&mut self) -> Result<i64, DecodeError> {
-        self.within("the seconds of a datetime", -DAYS_MAX * 86_400..=DAYS_MAX * 86_400)
+        self.check_range("the seconds of a datetime", -DAYS_MAX * 86_400..=DAYS_MAX * 86_400)
     }
 
     fn offset(&mut self) -> Result<i32, DecodeError> {
-        let offset = self.within("an offset from UTC", -OFFSET_SECONDS_MAX..=OFFSET_SECONDS_MAX)?;
+        let offset = self.check_range("an offset from UTC", -OFFSET_SECONDS_MAX..=OFFSET_SECONDS_MAX)?;
         Ok(offset as i32)
     }
 
-    fn within(&mut self, what: &str, range: std::ops::RangeInclusive<i64>) -> Result<i64, DecodeError> {
+    fn check_range(&mut self, what: &str, range: std::ops::RangeInclusive<i64>) -> Result<i64, DecodeError> {
         let number = self.integer()?;
         if !range.contains(&number) {
             let text = format!("{what} must be from {} to {}, not {number}", range.start(), range.end());
@@ -282,14 +282,14 @@ mod tests {
 
     fn round_trip(value: &Value) -> Result<Value, DecodeError> {
         let mut bytes = Vec::new();
-        let dialect = Dialect::of(Version::new(5, 8), true);
+        let dialect = Dialect::new(Version::new(5, 8), true);
         write_value(&mut bytes, value, dialect, &Graph, 8).expect("not a nested value");
         let mut interner = Interner::new();
         let read = Decoder::new(&bytes, 8, &mut interner, &UtcOnly).with_entities().value()?;
         // Copied entities round-trip unchanged.
-        let mut again = Vec::new();
-        write_value(&mut again, &read, dialect, &Graph, 8).expect("not a nested value");
-        assert_eq!(bytes, again);
+        let mut encoded = Vec::new();
+        write_value(&mut encoded, &read, dialect, &Graph, 8).expect("not a nested value");
+        assert_eq!(bytes, encoded);
         Ok(read)
     }
 
@@ -316,18 +316,18 @@ mod tests {
         let Ok(Value::Copied(read)) = round_trip(&Value::Path(Arc::new(path))) else { panic!("not a path") };
         let two = r#"4:uuid:2 ["A"] Some([("n", Integer(2))])"#;
         let seven = r#"5:uuid:7 1-R->2 Some([("w", Float(0.5))])"#;
-        let one = r#"4:uuid:1 ["A"] Some([("n", Integer(1))])"#;
-        assert_eq!(describe(&read), [two, seven, one, seven, two].join("; "));
+        let first_node = r#"4:uuid:1 ["A"] Some([("n", Integer(1))])"#;
+        assert_eq!(describe(&read), [two, seven, first_node, seven, two].join("; "));
     }
 
     #[test]
     fn live_and_deleted_entities_round_trip() {
-        let back = |id| match round_trip(&Value::Relationship(RelationshipId(id))) {
+        let decode = |id| match round_trip(&Value::Relationship(RelationshipId(id))) {
             Ok(Value::Copied(read)) => describe(&read),
             other => format!("{other:?}"),
         };
-        assert_eq!(back(7), r#"5:uuid:7 1-R->2 Some([("w", Float(0.5))])"#);
-        assert_eq!(back(8), "5:uuid:8 -1-->-1 Some([])");
+        assert_eq!(decode(7), r#"5:uuid:7 1-R->2 Some([("w", Float(0.5))])"#);
+        assert_eq!(decode(8), "5:uuid:8 -1-->-1 Some([])");
     }
 
     #[test]

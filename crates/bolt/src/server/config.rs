@@ -24,7 +24,7 @@ pub struct ServerConfig {
     pub zones: Arc<dyn Zones>,
     pub limits: ProtocolLimits,
     /// Decides which web pages may connect.
-    pub pages: Arc<dyn PagePolicy>,
+    pub origins: Arc<dyn OriginPolicy>,
     /// The number in the next connection id.
     connections: AtomicU64,
 }
@@ -38,7 +38,7 @@ impl ServerConfig {
             receive_timeout_hint: None,
             zones: Arc::new(UtcOnly),
             limits,
-            pages: Arc::new(NoPages),
+            origins: Arc::new(DenyAllOrigins),
             connections: AtomicU64::new(1),
         }
     }
@@ -51,16 +51,16 @@ impl ServerConfig {
 
 /// Decides which origins may connect. Browsers let any page open a WebSocket to any reachable server,
 /// including localhost, and only report the page's origin.
-pub trait PagePolicy: Send + Sync {
+pub trait OriginPolicy: Send + Sync {
     /// Returns the reason for rejecting `origin` (such as `https://example.com`), or None to allow it. `host`
     /// is the host name the page used to reach this server.
     fn rejection(&self, origin: &str, host: &str) -> Option<String>;
 }
 
 /// Rejects all origins.
-struct NoPages;
+struct DenyAllOrigins;
 
-impl PagePolicy for NoPages {
+impl OriginPolicy for DenyAllOrigins {
     fn rejection(&self, _: &str, _: &str) -> Option<String> {
         Some("this server does not accept browser connections".to_owned())
     }

@@ -12,9 +12,9 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
 use super::config::{ConnectionError, ServerConfig};
-use super::drive::{Watch, drive};
-use super::greeting::{Established, Negotiated, accept_handshake};
+use super::drive::{WaitOptions, drive};
 use super::input::{End, InputBuffer};
+use super::negotiation::{Established, Negotiated, accept_handshake};
 use super::notifications::{NotificationFilter, StatusCache};
 use super::output::{Output, flush};
 use super::web_socket::AnyStream;
@@ -23,7 +23,7 @@ use crate::failure::write_failure;
 use crate::limits::{FLUSH_BYTES, IDLE_BUFFER_BYTES, LINGER_BYTES_MAX, LINGER_TIME_MAX, TIME_SLICE};
 use crate::message::{Request, Summary, tag};
 use crate::packstream::{EncodeError, Encoder};
-use crate::state::{ConnectionState, RequestKind, Verdict, after_success, verdict};
+use crate::state::{ConnectionState, Disposition, RequestKind, after_success, disposition};
 use crate::version::Dialect;
 
 /// Serves one connection until it ends. `forwarded_by` is the id of the forwarding member, if any. The caller
@@ -106,7 +106,7 @@ where
     }
 }
 
-/// Who opened the connection, as far as the listener knows.
+/// The connection's origin, as reported by the listener.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ConnectionOrigin {
     pub peer: Option<SocketAddr>,
@@ -153,7 +153,7 @@ pub(super) enum RequestOutcome {
     Success,
     /// FAILURE was sent and the session is in the failed state.
     Failed,
-    /// The client has sent GOODBYE.
+    /// The client sent GOODBYE.
     Goodbye,
 }
 
@@ -181,7 +181,7 @@ where
             authentication_deadline: Instant::now() + config.limits.authentication_timeout,
             config,
             negotiated,
-            dialect: Dialect::of(negotiated.version, false),
+            dialect: Dialect::new(negotiated.version, false),
             attached: None,
             state: ConnectionState::Negotiation,
             open_results: 0,
@@ -221,7 +221,7 @@ where
                 None => self.fill().await?,
                 Some(End::Closed) => return Ok(()),
                 Some(End::Io(error)) => return Err(error.into()),
-                Some(End::Broken(reason)) => return self.reject(reason).await,
+                Some(End::Violation(reason)) => return self.reject(reason).await,
                 Some(End::OutOfMemory) => {
                     self.send_failure(&Failure::out_of_memory());
                     self.flush().await?;
@@ -255,22 +255,22 @@ where
     /// Handles one request. Returns false if the connection must close.
     async fn handle_request(&mut self, request: Request) -> Result<bool, ConnectionError> {
         let kind = request.kind();
-        let decision = verdict(self.state, kind);
+        let decision = disposition(self.state, kind);
         let is_interrupted = kind.is_interrupted_by_reset()
             && self.input.reset_is_queued()
             && !self.attached.as_ref().is_some_and(|attached| attached.session.has_pending_outcome());
-        if decision == Verdict::Execute && is_interrupted {
+        if decision == Disposition::Execute && is_interrupted {
             self.send_ignored();
             self.fail_session().await;
             return Ok(true);
         }
         match decision {
-            Verdict::Execute => self.execute(kind, request).await,
-            Verdict::Ignore => {
+            Disposition::Execute => self.execute(kind, request).await,
+            Disposition::Ignore => {
                 self.send_ignored();
                 Ok(true)
             }
-            Verdict::Reject => {
+            Disposition::Reject => {
                 let reason = format!("{} is not allowed in state {:?}", kind.name(), self.state);
                 self.reject(reason).await.map(|()| false)
             }
@@ -311,18 +311,18 @@ where
         }
         // Records are charged to the session, but column names and plans can be large too.
         let is_large = output.len() > 3 * FLUSH_BYTES;
-        if is_large && !self.input.hold_unsent(output.len()) {
+        if is_large && !self.input.reserve_unsent(output.len()) {
             return Err(ConnectionError::OutOfMemory);
         }
-        let watch = Watch {
+        let options = WaitOptions {
             interrupter: None,
             sends_noops: false,
             write_stall_timeout: self.config.limits.write_stall_timeout,
         };
         let flushing = std::pin::pin!(flush(&self.output));
-        drive(&mut self.input, &self.output, watch, flushing).await?;
+        drive(&mut self.input, &self.output, options, flushing).await?;
         if is_large {
-            self.input.hold_unsent(0);
+            self.input.reserve_unsent(0);
         }
         Ok(())
     }

@@ -20,8 +20,8 @@ const FLUSH_DELAY: Duration = Duration::from_millis(5);
 /// How often the output is checked during a long wait.
 const TICK: Duration = Duration::from_millis(500);
 
-/// What to do during a wait.
-pub(super) struct Watch<'a> {
+/// Options for waiting on a backend call.
+pub(super) struct WaitOptions<'a> {
     /// Interrupts the running call. None if only the client can end the wait.
     pub interrupter: Option<&'a (dyn Fn() + Send + Sync)>,
     /// Whether to send empty chunks as keep-alives when there is no other output.
@@ -34,7 +34,7 @@ pub(super) struct Watch<'a> {
 pub(super) async fn drive<R, W, T>(
     input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,
-    watch: Watch<'_>,
+    options: WaitOptions<'_>,
     mut call: Pin<&mut impl Future<Output = T>>,
 ) -> T
 where
@@ -48,7 +48,7 @@ where
         // poll, read input before polling the call, or a disconnect would never be noticed.
         let mut has_polled_io = started;
         if started {
-            poll_io(input, output, &watch, &mut started, &mut interrupted, cx);
+            poll_io(input, output, &options, &mut started, &mut interrupted, cx);
         }
         loop {
             if let Poll::Ready(result) = call.as_mut().poll(cx) {
@@ -56,7 +56,7 @@ where
             }
             // After an interrupt, the call is polled once more: it may be able to end now, and the interrupt
             // does not necessarily wake it.
-            if has_polled_io || !poll_io(input, output, &watch, &mut started, &mut interrupted, cx) {
+            if has_polled_io || !poll_io(input, output, &options, &mut started, &mut interrupted, cx) {
                 return Poll::Pending;
             }
             has_polled_io = true;
@@ -69,7 +69,7 @@ where
 fn poll_io<R, W>(
     input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,
-    watch: &Watch<'_>,
+    options: &WaitOptions<'_>,
     started: &mut bool,
     interrupted: &mut bool,
     cx: &mut Context<'_>,
@@ -79,12 +79,12 @@ where
     W: AsyncWrite + Unpin,
 {
     input.fill_now(cx);
-    let lost = poll_ticker(input, output, watch, started, cx);
+    let lost = poll_ticker(input, output, options, started, cx);
     if *interrupted || !(lost || input.has_ended() || input.reset_is_queued()) {
         return false;
     }
     *interrupted = true;
-    if let Some(interrupter) = watch.interrupter {
+    if let Some(interrupter) = options.interrupter {
         interrupter();
     }
     true
@@ -95,7 +95,7 @@ where
 fn poll_ticker<R, W>(
     input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,
-    watch: &Watch<'_>,
+    options: &WaitOptions<'_>,
     started: &mut bool,
     cx: &mut Context<'_>,
 ) -> bool
@@ -114,11 +114,11 @@ where
     while Future::poll(ticker.as_mut(), cx).is_ready() {
         Sleep::reset(ticker.as_mut(), Instant::now() + TICK);
         let mut output = output.lock();
-        if output.stalled_since().is_some_and(|since| since.elapsed() >= watch.write_stall_timeout) {
+        if output.stalled_since().is_some_and(|since| since.elapsed() >= options.write_stall_timeout) {
             output.fail();
             lost = true;
         }
-        if watch.sends_noops && output.is_empty() {
+        if options.sends_noops && output.is_empty() {
             output.push(&mut vec![0, 0]);
         }
         // The error is reported by the next flush, which fails too.

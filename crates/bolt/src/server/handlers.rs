@@ -10,7 +10,7 @@ use samyama_graph::{Map, Value};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::connection::{Attached, Connection, RequestOutcome};
-use super::drive::{Watch, drive};
+use super::drive::{WaitOptions, drive};
 use super::notifications::{NotificationFilter, write_done};
 use super::output::RecordWriter;
 use crate::message::{Pull, Request, Summary, tag};
@@ -26,7 +26,7 @@ macro_rules! call {
             unreachable!("the state table requires HELLO first")
         };
         let $session = &mut attached.session;
-        let watch = Watch {
+        let options = WaitOptions {
             interrupter: Some(&*attached.interrupter),
             // A forwarding member needs keep-alives to distinguish a busy leader from a hung one.
             sends_noops: $connection.config.receive_timeout_hint.is_some()
@@ -34,7 +34,7 @@ macro_rules! call {
             write_stall_timeout: $connection.config.limits.write_stall_timeout,
         };
         let call = std::pin::pin!($call);
-        drive(&mut $connection.input, &$connection.output, watch, call).await
+        drive(&mut $connection.input, &$connection.output, options, call).await
     }};
 }
 
@@ -101,7 +101,7 @@ where
         let patches = matches!(fields.get("patch_bolt"), Some(Value::List(patches))
             if patches.iter().any(|patch| matches!(patch, Value::String(name) if name.as_ref() == "utc")));
         let grants_utc = patches && !version.has_element_ids();
-        self.dialect = Dialect::of(version, grants_utc);
+        self.dialect = Dialect::new(version, grants_utc);
         self.filter = hello_filter(&fields);
         let info = ConnectionInfo {
             peer: self.origin.peer,
@@ -133,7 +133,7 @@ where
         let hint = config.receive_timeout_hint.map(|hint| hint.as_secs().max(1).cast_signed());
         // Any member can serve or forward any request. This hint lets drivers cache the home database.
         // Without it, they resolve it before each session using only the seed address, which may be down.
-        let caches_home = self.negotiated.version.names_home_database();
+        let caches_home = self.negotiated.version.reports_home_database();
         let mut hints = summary.key("hints");
         hints.dictionary(usize::from(hint.is_some()) + usize::from(caches_home));
         if caches_home {
@@ -160,7 +160,7 @@ where
         let config = Arc::clone(&self.config);
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         if let Some(address) =
-            config.advertised_address.as_ref().filter(|_| self.negotiated.version.names_home_database())
+            config.advertised_address.as_ref().filter(|_| self.negotiated.version.reports_home_database())
         {
             summary.text("advertised_address", address);
         }
@@ -216,13 +216,13 @@ where
     }
 
     fn with_filter(&mut self, mut options: TransactionOptions) -> TransactionOptions {
-        self.filter.complete(&mut options);
-        self.transaction_filter = NotificationFilter::of(&options);
+        self.filter.apply_defaults(&mut options);
+        self.transaction_filter = NotificationFilter::from_options(&options);
         options
     }
 
     fn reply_to_run(&mut self, reply: &RunReply) -> Result<(), EncodeError> {
-        let names_database = self.negotiated.version.names_home_database();
+        let reports_database = self.negotiated.version.reports_home_database();
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         let mut fields = summary.key("fields");
         fields.list(reply.fields.len());
@@ -232,7 +232,7 @@ where
         if let Some(qid) = reply.qid {
             summary.key("qid").integer(qid);
         }
-        for (key, value) in reply.extra.iter().filter(|(key, _)| names_database || key.as_ref() != "db") {
+        for (key, value) in reply.extra.iter().filter(|(key, _)| reports_database || key.as_ref() != "db") {
             summary.value(key, value)?;
         }
         summary.end();
@@ -248,11 +248,11 @@ where
         else {
             return;
         };
-        let mut ahead = self.input.announced();
-        self.announced = ahead.len();
-        if !ahead.is_empty() {
-            ahead.iter_mut().for_each(|announced| self.filter.complete(&mut announced.options));
-            attached.session.announce(ahead);
+        let mut pipeline = self.input.announced();
+        self.announced = pipeline.len();
+        if !pipeline.is_empty() {
+            pipeline.iter_mut().for_each(|announced| self.filter.apply_defaults(&mut announced.options));
+            attached.session.announce(pipeline);
         }
     }
 
@@ -295,7 +295,7 @@ where
     async fn begin(&mut self, options: TransactionOptions) -> Result<(), Failure> {
         let options = self.with_filter(options);
         let mut extra = call!(self, |session| session.begin(options))?;
-        if !self.negotiated.version.names_home_database() {
+        if !self.negotiated.version.reports_home_database() {
             extra.remove("db");
         }
         self.send_success(&extra)?;

@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::time::Sleep;
 
 use super::config::ServerConfig;
-use super::received::InputReservation;
+use super::reservation::InputReservation;
 use super::web_socket::ProtocolViolation;
 use crate::chunk::{Dechunker, MessageTooLong};
 use crate::limits::{ANNOUNCED_MAX, FORWARD_BYTES_MAX, IDLE_BUFFER_BYTES, TIME_SLICE};
@@ -22,7 +22,7 @@ use crate::packstream::{DecodeError, Decoder, Interner};
 use crate::version::Version;
 
 /// The read size when draining input.
-const DISCARDED_BYTES: usize = 8 * 1024;
+const DRAIN_BYTES: usize = 8 * 1024;
 
 /// Why the input ended.
 pub(super) enum End {
@@ -30,7 +30,7 @@ pub(super) enum End {
     Closed,
     Io(io::Error),
     /// A protocol violation. This message is sent in a final FAILURE.
-    Broken(String),
+    Violation(String),
     /// The server has no memory left to buffer the input.
     OutOfMemory,
 }
@@ -72,7 +72,7 @@ pub(super) struct InputBuffer<R> {
 /// Reads and discards bytes until the client closes the connection or one of the limits is reached. Closing a
 /// socket that has unread bytes could discard the last response.
 pub(super) async fn discard<R: AsyncRead + Unpin>(reader: &mut R, bytes_max: usize, time_max: Duration) {
-    let mut scratch = vec![0; DISCARDED_BYTES];
+    let mut scratch = vec![0; DRAIN_BYTES];
     let mut discarded = 0;
     let reading = async {
         while discarded < bytes_max {
@@ -168,7 +168,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
     /// Returns the failure for a client whose input the server has stopped reading.
     pub fn rejection(&self) -> Option<Failure> {
         match self.end.as_ref()? {
-            End::Broken(reason) => Some(Failure::invalid_request(reason.clone())),
+            End::Violation(reason) => Some(Failure::invalid_request(reason.clone())),
             End::OutOfMemory => Some(Failure::out_of_memory()),
             End::Closed | End::Io(_) => None,
         }
@@ -185,15 +185,15 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
             self.dechunker.shrink(IDLE_BUFFER_BYTES);
             self.queue.shrink_to(IDLE_BUFFER_BYTES / size_of::<Queued>());
             // The connection may now be idle for hours, and must not keep the memory of its last request.
-            self.count_memory();
+            self.account_memory();
         }
         std::future::poll_fn(|cx| self.poll_fill(cx)).await;
         self.decode();
-        self.count_memory();
+        self.account_memory();
     }
 
     /// Charges an unsent response to the connection. Returns false if the budget is exhausted.
-    pub fn hold_unsent(&mut self, bytes: usize) -> bool {
+    pub fn reserve_unsent(&mut self, bytes: usize) -> bool {
         self.unsent_bytes = bytes;
         self.memory.hold(self.held_bytes())
     }
@@ -203,7 +203,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
     }
 
     /// Accounts for buffered input, and closes the connection if the budget is exhausted.
-    fn count_memory(&mut self) {
+    fn account_memory(&mut self) {
         if !self.memory.hold(self.held_bytes()) && self.end.is_none() {
             self.end = Some(End::OutOfMemory);
         }
@@ -214,11 +214,11 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         let mut slice_start = None;
         while self.end.is_none() && self.may_read_ahead() && self.poll_fill(cx).is_ready() {
             self.decode();
-            self.count_memory();
+            self.account_memory();
             let pending = self.queued_bytes + self.dechunker.pending_bytes();
             let maximum = self.config.limits.pipelined_bytes_max;
             if pending > maximum && self.end.is_none() {
-                self.end = Some(End::Broken(format!(
+                self.end = Some(End::Violation(format!(
                     "more than {maximum} bytes were pipelined behind the running request; read the responses \
                      to earlier requests before sending more"
                 )));
@@ -253,7 +253,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
             Err(error) => {
                 let violation =
                     error.get_ref().filter(|inner| inner.is::<ProtocolViolation>()).map(ToString::to_string);
-                self.end = Some(violation.map_or(End::Io(error), End::Broken));
+                self.end = Some(violation.map_or(End::Io(error), End::Violation));
             }
         }
         Poll::Ready(())
@@ -262,7 +262,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
     fn decode(&mut self) {
         let limits = &self.config.limits;
         while self.authenticated || self.queue.is_empty() {
-            if matches!(self.end, Some(End::Broken(_) | End::OutOfMemory)) {
+            if matches!(self.end, Some(End::Violation(_) | End::OutOfMemory)) {
                 return;
             }
             let bytes_max = if self.authenticated {
@@ -277,7 +277,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
                 Err(MessageTooLong { bytes_max }) => {
                     let when = if self.authenticated { "" } else { " before authentication" };
                     let text = format!("a message is longer than the {bytes_max} bytes allowed{when}");
-                    self.end = Some(End::Broken(text));
+                    self.end = Some(End::Violation(text));
                     return;
                 }
             };
@@ -300,7 +300,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
                 }
                 Err(DecodeError::OutOfMemory) if self.authenticated => self.end = Some(End::OutOfMemory),
                 Err(error) => {
-                    self.end = Some(End::Broken(error.to_string()));
+                    self.end = Some(End::Violation(error.to_string()));
                     return;
                 }
             }

@@ -8,14 +8,14 @@
 mod config;
 mod connection;
 mod drive;
-mod greeting;
 mod handlers;
 mod input;
+mod negotiation;
 mod notifications;
 mod output;
-mod received;
+mod reservation;
 mod web_socket;
 
-pub use config::{ConnectionError, PagePolicy, ServerConfig};
+pub use config::{ConnectionError, OriginPolicy, ServerConfig};
 pub use connection::{serve_connection, serve_stream};
 pub use web_socket::AnyStream;

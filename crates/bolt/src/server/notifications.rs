@@ -9,9 +9,9 @@ use crate::message::Summary;
 use crate::packstream::EncodeError;
 use crate::version::Version;
 
-/// The prefix of this project's own keys in the diagnostic record of the outcome. Versions below 5.6 get
-/// these keys at the top level of the summary.
-const OWN_PREFIX: &str = "_samyama_";
+/// The prefix of vendor-specific keys in the diagnostic record of the outcome. Versions below 5.6 get these
+/// keys at the top level of the summary.
+const VENDOR_PREFIX: &str = "_samyama_";
 
 /// Selects notifications. HELLO sets a filter for the connection, and a transaction can set its own.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +22,7 @@ pub(super) struct NotificationFilter {
 
 impl NotificationFilter {
     /// Uses this filter as the default for unset transaction options.
-    pub fn complete(&self, options: &mut TransactionOptions) {
+    pub fn apply_defaults(&self, options: &mut TransactionOptions) {
         if options.notifications_minimum_severity.is_none() {
             options.notifications_minimum_severity.clone_from(&self.minimum_severity);
         }
@@ -31,7 +31,7 @@ impl NotificationFilter {
         }
     }
 
-    pub fn of(options: &TransactionOptions) -> Self {
+    pub fn from_options(options: &TransactionOptions) -> Self {
         Self {
             minimum_severity: options.notifications_minimum_severity.clone(),
             disabled: options.notifications_disabled.clone(),
@@ -65,10 +65,12 @@ impl StatusCache {
         statuses: &Arc<Vec<Value>>,
     ) -> Result<(), EncodeError> {
         match &self.0 {
-            Some((known, bytes)) if Arc::ptr_eq(known, statuses) => summary.encoded(key, bytes),
+            Some((cached, bytes)) if Arc::ptr_eq(cached, statuses) => summary.encoded(key, bytes),
             _ => {
-                self.0 =
-                    Some((Arc::clone(statuses), summary.value_kept(key, &Value::List(Arc::clone(statuses)))?))
+                self.0 = Some((
+                    Arc::clone(statuses),
+                    summary.value_and_bytes(key, &Value::List(Arc::clone(statuses)))?,
+                ))
             }
         }
         Ok(())
@@ -93,7 +95,7 @@ pub(super) fn write_done(
             ("statuses", _) if version.has_statuses() => {
                 summary.value(key, &filtered(value, filter, status_class))?;
             }
-            ("statuses", _) => write_own_keys(summary, value)?,
+            ("statuses", _) => write_vendor_keys(summary, value)?,
             ("notifications", _) if version.has_statuses() => {}
             ("notifications", _) => summary.value(key, &filtered(value, filter, notification_class))?,
             _ => summary.value(key, value)?,
@@ -143,7 +145,7 @@ fn text<'a>(map: &'a Map, key: &str) -> Option<&'a str> {
     }
 }
 
-fn write_own_keys(summary: &mut Summary<'_>, statuses: &Value) -> Result<(), EncodeError> {
+fn write_vendor_keys(summary: &mut Summary<'_>, statuses: &Value) -> Result<(), EncodeError> {
     let Value::List(statuses) = statuses else { return Ok(()) };
     let records = statuses.iter().filter_map(|status| match status {
         Value::Map(status) if is_outcome(status) => status.get("diagnostic_record"),
@@ -151,7 +153,7 @@ fn write_own_keys(summary: &mut Summary<'_>, statuses: &Value) -> Result<(), Enc
     });
     for record in records {
         let Value::Map(record) = record else { continue };
-        for (key, value) in record.iter().filter(|(key, _)| key.starts_with(OWN_PREFIX)) {
+        for (key, value) in record.iter().filter(|(key, _)| key.starts_with(VENDOR_PREFIX)) {
             summary.value(key, value)?;
         }
     }
@@ -176,7 +178,7 @@ mod tests {
 
     fn encode_summary(done: &Map, filter: &NotificationFilter, status_cache: &mut StatusCache) -> Vec<u8> {
         let mut out = Vec::new();
-        let mut summary = Summary::begin(&mut out, tag::SUCCESS, Dialect::of(VERSION, false));
+        let mut summary = Summary::begin(&mut out, tag::SUCCESS, Dialect::new(VERSION, false));
         write_done(&mut summary, done, VERSION, filter, status_cache).expect("encode the summary");
         summary.end();
         out

@@ -13,7 +13,7 @@ use samyama_graph::entity_records::Entities;
 use tokio::io::AsyncWrite;
 
 use crate::chunk::{begin_message, end_message, framing_bytes};
-use crate::limits::{BUFFER_BYTES_KEPT, FLUSH_BYTES};
+use crate::limits::{FLUSH_BYTES, RETAINED_BUFFER_BYTES};
 use crate::message::tag;
 use crate::packstream::{EncodeError, Encoder, write_record};
 use crate::version::Dialect;
@@ -42,7 +42,7 @@ impl<W: AsyncWrite + Unpin> Output<W> {
         }
         if self.pending.is_empty() {
             std::mem::swap(&mut self.pending, messages);
-        } else if messages.len() > BUFFER_BYTES_KEPT.max(self.pending.len()) {
+        } else if messages.len() > RETAINED_BUFFER_BYTES.max(self.pending.len()) {
             // A large record stays in the buffer that was charged for it.
             messages.splice(..0, self.pending.drain(..));
             std::mem::swap(&mut self.pending, messages);
@@ -50,7 +50,7 @@ impl<W: AsyncWrite + Unpin> Output<W> {
             self.pending.extend_from_slice(messages);
             messages.clear();
         }
-        if messages.capacity() > BUFFER_BYTES_KEPT {
+        if messages.capacity() > RETAINED_BUFFER_BYTES {
             *messages = Vec::new();
         }
     }
@@ -106,7 +106,7 @@ impl<W: AsyncWrite + Unpin> Output<W> {
         self.progress_at = None;
         self.written = 0;
         self.pending.clear();
-        if self.pending.capacity() > BUFFER_BYTES_KEPT {
+        if self.pending.capacity() > RETAINED_BUFFER_BYTES {
             self.pending = Vec::new();
         }
         Poll::Ready(Ok(()))
@@ -157,7 +157,7 @@ impl<'a, W> RecordWriter<'a, W> {
             Ok(()) => end_message(self.messages, start),
             Err(error) => {
                 self.messages.truncate(start);
-                self.messages.shrink_to(BUFFER_BYTES_KEPT);
+                self.messages.shrink_to(RETAINED_BUFFER_BYTES);
                 self.failure = Some(error);
             }
         }

@@ -49,7 +49,7 @@ where
     let header = |name| request.headers().get(name).map(|value| String::from_utf8_lossy(value.as_bytes()));
     // Browsers always send this header. Any other client could connect without a WebSocket just as well.
     if let Some(origin) = header("origin")
-        && let Some(reason) = config.pages.rejection(&origin, &header("host").unwrap_or_default())
+        && let Some(reason) = config.origins.rejection(&origin, &header("host").unwrap_or_default())
     {
         let reply = rejection("403 Forbidden", &format!("{reason}\n"));
         stream.write_all(&reply).await?;
@@ -96,7 +96,7 @@ pub(super) struct ProtocolViolation {
 }
 
 impl ProtocolViolation {
-    fn of(error: &SocketError) -> Self {
+    fn from_error(error: &SocketError) -> Self {
         match error {
             SocketError::Capacity(CapacityError::MessageTooLong { .. }) => {
                 Self { code: CloseCode::Size, reason: "a WebSocket message is longer than 65,536 bytes" }
@@ -153,7 +153,7 @@ impl WebSocket {
                 | Err(SocketError::Protocol(ProtocolError::ResetWithoutClosingHandshake)),
             ) => return Ok(false),
             Some(Err(SocketError::Io(error))) => return Err(error),
-            Some(Err(error)) => return Err(self.reject(ProtocolViolation::of(&error))),
+            Some(Err(error)) => return Err(self.reject(ProtocolViolation::from_error(&error))),
         }
         Ok(true)
     }

@@ -16,7 +16,7 @@ pub struct Script;
 /// returns how many statements were announced, `fail` fails, and `hang` waits until it is interrupted.
 pub struct ScriptSession {
     query: Arc<str>,
-    given: i64,
+    sent: i64,
     in_transaction: bool,
     announced: i64,
     raised: watch::Sender<bool>,
@@ -42,7 +42,7 @@ impl Backend for Script {
     fn connect(&self, _: ConnectionInfo) -> ScriptSession {
         ScriptSession {
             query: Arc::from(""),
-            given: 0,
+            sent: 0,
             in_transaction: false,
             announced: 0,
             raised: watch::channel(false).0,
@@ -72,9 +72,9 @@ impl Session for ScriptSession {
     ) -> Result<RunReply, Failure> {
         assert_eq!(options.is_none(), self.in_transaction, "options come with auto-commit statements only");
         if query.as_ref() == "fail" {
-            return Err(Failure::new("Neo.ClientError.Statement.SyntaxError", "42001", "as was asked"));
+            return Err(Failure::new("Neo.ClientError.Statement.SyntaxError", "42001", "scripted failure"));
         }
-        (self.query, self.given) = (query, 0);
+        (self.query, self.sent) = (query, 0);
         Ok(RunReply {
             fields: Arc::from([Arc::from("n")]),
             qid: self.in_transaction.then_some(0),
@@ -101,15 +101,15 @@ impl Session for ScriptSession {
             "announced" => records.record(&[Value::Integer(self.announced)], &NoGraph),
             "long" => records.record(&["x".repeat(200_000).into()], &NoGraph),
             query => {
-                let all: i64 = query.trim_start_matches("rows ").parse().expect("a number of rows");
-                let until = n.map_or(all, |n| all.min(self.given + n as i64));
-                for i in self.given..until {
+                let all: i64 = query.trim_start_matches("rows ").parse().expect("parse the row count");
+                let until = n.map_or(all, |n| all.min(self.sent + n as i64));
+                for i in self.sent..until {
                     if !discard {
                         records.record(&[Value::Integer(i)], &NoGraph);
                     }
                 }
-                self.given = until;
-                if self.given < all {
+                self.sent = until;
+                if self.sent < all {
                     return Ok(PullReply::HasMore);
                 }
             }
@@ -123,8 +123,8 @@ impl Session for ScriptSession {
         ])))
     }
 
-    fn announce(&mut self, ahead: Vec<PipelinedStatement>) {
-        self.announced += ahead.len() as i64;
+    fn announce(&mut self, pipeline: Vec<PipelinedStatement>) {
+        self.announced += pipeline.len() as i64;
     }
 
     async fn commit(&mut self, _: Value) -> Result<CommitReply, Failure> {

@@ -20,11 +20,11 @@ pub(super) struct Chunk<'a> {
 
 /// Returns the positions below `rows` for which a condition holds. It does not branch on the condition.
 #[inline]
-pub(super) fn select(rows: usize, mut holds: impl FnMut(usize) -> bool) -> Vec<u32> {
+pub(super) fn select(rows: usize, mut predicate: impl FnMut(usize) -> bool) -> Vec<u32> {
     let (mut selected, mut count) = (vec![0; rows], 0);
     for row in 0..rows {
         selected[count] = row as u32;
-        count += usize::from(holds(row));
+        count += usize::from(predicate(row));
     }
     selected.truncate(count);
     selected
@@ -40,7 +40,7 @@ impl<'a> Chunk<'a> {
     }
 
     pub(super) fn column(&self, slot: u32) -> &ChunkColumn<'a> {
-        self.columns.iter().find(|(own, _)| *own == slot).map_or(&NULLS, |(_, column)| column)
+        self.columns.iter().find(|(existing, _)| *existing == slot).map_or(&NULLS, |(_, column)| column)
     }
 
     /// Yields the columns that the chunk has for these slots.
@@ -50,12 +50,12 @@ impl<'a> Chunk<'a> {
     }
 
     pub(super) fn set(&mut self, slot: u32, column: ChunkColumn<'a>) {
-        self.columns.retain(|(own, _)| *own != slot);
+        self.columns.retain(|(existing, _)| *existing != slot);
         self.columns.push((slot, column));
     }
 
     /// Drops all other columns.
-    pub(super) fn only(mut self, slots: SlotSet) -> Self {
+    pub(super) fn project(mut self, slots: SlotSet) -> Self {
         self.columns.retain(|(slot, _)| slots.has(*slot));
         self
     }
@@ -72,7 +72,7 @@ impl<'a> Chunk<'a> {
     }
 
     /// Multiplies the weight of each row by a factor.
-    pub(super) fn weigh(&mut self, mut factors: Vec<u64>) {
+    pub(super) fn scale_weights(&mut self, mut factors: Vec<u64>) {
         for (factor, weight) in factors.iter_mut().zip(self.weights.iter().flatten()) {
             *factor = factor.saturating_mul(*weight);
         }
@@ -102,7 +102,7 @@ impl<'a> Chunk<'a> {
     pub(super) fn repeat(&self, rows: &[u32], slots: SlotSet) -> Self {
         match rows {
             [first, .., last] if first == last => {
-                self.with_columns(rows, slots, |column| ChunkColumn::Same(column.value(*first as usize)))
+                self.with_columns(rows, slots, |column| ChunkColumn::Constant(column.value(*first as usize)))
             }
             _ => self.pick(rows, slots),
         }
@@ -112,7 +112,7 @@ impl<'a> Chunk<'a> {
     pub(super) fn narrow(self, selection: &[u32], slots: SlotSet) -> Option<Self> {
         match selection.len() {
             0 => None,
-            rows if rows == self.rows => Some(self.only(slots)),
+            rows if rows == self.rows => Some(self.project(slots)),
             _ => Some(self.pick(selection, slots)),
         }
     }
@@ -142,11 +142,11 @@ impl<'a> Chunk<'a> {
     /// Appends some rows of another chunk.
     pub(super) fn append(&mut self, other: &Chunk<'a>, rows: &[u32]) {
         self.rows += rows.len();
-        self.columns.iter_mut().for_each(|(slot, own)| append(own, other.column(*slot), rows));
+        self.columns.iter_mut().for_each(|(slot, target)| append(target, other.column(*slot), rows));
     }
 }
 
 /// Appends some values of one column to another.
-pub(super) fn append<'a>(own: &mut ChunkColumn<'a>, other: &ChunkColumn<'a>, rows: &[u32]) {
-    rows.iter().for_each(|row| own.push_from(other, *row as usize));
+pub(super) fn append<'a>(target: &mut ChunkColumn<'a>, other: &ChunkColumn<'a>, rows: &[u32]) {
+    rows.iter().for_each(|row| target.push_from(other, *row as usize));
 }

@@ -15,7 +15,7 @@ use crate::value_size::has_more_parts;
 #[derive(Clone, Debug)]
 pub(super) enum ChunkColumn<'a> {
     /// All rows have this value.
-    Same(Value),
+    Constant(Value),
     /// The ids of nodes, with [`NULL_ID`] for null. `Relationships` is the same for relationships.
     Nodes(Vec<u64>),
     Relationships(Vec<u64>),
@@ -27,7 +27,7 @@ pub(super) enum ChunkColumn<'a> {
     Values(Vec<Value>),
 }
 
-pub(super) static NULLS: ChunkColumn<'static> = ChunkColumn::Same(Value::Null);
+pub(super) static NULLS: ChunkColumn<'static> = ChunkColumn::Constant(Value::Null);
 
 /// Returns the items at the positions `rows`.
 #[inline]
@@ -46,7 +46,7 @@ impl<'a> ChunkColumn<'a> {
     #[inline(always)]
     pub(super) fn cell(&self, row: usize) -> Cell<'_> {
         match self {
-            ChunkColumn::Same(value) => value.into(),
+            ChunkColumn::Constant(value) => value.into(),
             ChunkColumn::Nodes(ids) | ChunkColumn::Relationships(ids) if ids[row] == NULL_ID => Cell::Null,
             ChunkColumn::Nodes(ids) => Cell::Node(ids[row]),
             ChunkColumn::Relationships(ids) => Cell::Relationship(ids[row]),
@@ -74,7 +74,7 @@ impl<'a> ChunkColumn<'a> {
     /// Returns a column with the values at the positions `rows`.
     pub(super) fn pick(&self, rows: &[u32]) -> Self {
         match self {
-            ChunkColumn::Same(value) => ChunkColumn::Same(value.clone()),
+            ChunkColumn::Constant(value) => ChunkColumn::Constant(value.clone()),
             ChunkColumn::Nodes(ids) => ChunkColumn::Nodes(pick(ids, rows)),
             ChunkColumn::Relationships(ids) => ChunkColumn::Relationships(pick(ids, rows)),
             ChunkColumn::Integers(numbers) => ChunkColumn::Integers(pick(numbers, rows)),
@@ -87,11 +87,11 @@ impl<'a> ChunkColumn<'a> {
 
     /// Like `pick`, but [`NONE`] yields null.
     pub(super) fn pick_or_null(&self, rows: &[u32]) -> Self {
-        let of =
+        let convert =
             |ids: &[u64]| rows.iter().map(|row| ids.get(*row as usize).copied().unwrap_or(NULL_ID)).collect();
         match self {
-            ChunkColumn::Nodes(ids) => ChunkColumn::Nodes(of(ids)),
-            ChunkColumn::Relationships(ids) => ChunkColumn::Relationships(of(ids)),
+            ChunkColumn::Nodes(ids) => ChunkColumn::Nodes(convert(ids)),
+            ChunkColumn::Relationships(ids) => ChunkColumn::Relationships(convert(ids)),
             _ => rows
                 .iter()
                 .map(|row| if *row == NONE { Value::Null } else { self.value(*row as usize) })
@@ -130,7 +130,7 @@ impl<'a> ChunkColumn<'a> {
 
     fn pushed_rows(&self) -> usize {
         match self {
-            ChunkColumn::Same(_) => {
+            ChunkColumn::Constant(_) => {
                 unreachable!("cannot push to a constant column")
             }
             ChunkColumn::Nodes(ids) | ChunkColumn::Relationships(ids) => ids.len(),
@@ -146,10 +146,10 @@ impl<'a> ChunkColumn<'a> {
     #[inline]
     pub(super) fn push_from(&mut self, other: &ChunkColumn<'a>, row: usize) {
         match (&mut *self, other) {
-            (ChunkColumn::Nodes(own), ChunkColumn::Nodes(ids)) => own.push(ids[row]),
-            (ChunkColumn::Integers(own), ChunkColumn::Integers(numbers)) => own.push(numbers[row]),
-            (ChunkColumn::Cells(own), ChunkColumn::Cells(cells)) => own.push(cells[row]),
-            (ChunkColumn::Values(own), ChunkColumn::Cells(cells)) if own.is_empty() => {
+            (ChunkColumn::Nodes(target), ChunkColumn::Nodes(ids)) => target.push(ids[row]),
+            (ChunkColumn::Integers(target), ChunkColumn::Integers(numbers)) => target.push(numbers[row]),
+            (ChunkColumn::Cells(target), ChunkColumn::Cells(cells)) => target.push(cells[row]),
+            (ChunkColumn::Values(target), ChunkColumn::Cells(cells)) if target.is_empty() => {
                 *self = ChunkColumn::Cells(vec![cells[row]])
             }
             _ => self.push(other.value(row)),
@@ -160,7 +160,7 @@ impl<'a> ChunkColumn<'a> {
     #[inline]
     pub(super) fn bytes(&self, row: usize) -> usize {
         match self {
-            ChunkColumn::Same(_) | ChunkColumn::Values(_) => self.cell(row).bytes(),
+            ChunkColumn::Constant(_) | ChunkColumn::Values(_) => self.cell(row).bytes(),
             // A packed list is unpacked if it joins values that are not borrowed.
             ChunkColumn::Cells(cells) if matches!(cells[row], Cell::FloatList(_)) => cells[row].bytes(),
             _ => size_of::<Value>(),
@@ -181,7 +181,7 @@ impl<'a> ChunkColumn<'a> {
             _ => false,
         };
         let has_long = match self {
-            ChunkColumn::Same(value) => is_long(value.into()),
+            ChunkColumn::Constant(value) => is_long(value.into()),
             ChunkColumn::Cells(cells) => cells.iter().copied().any(is_long),
             ChunkColumn::Values(values) => values.iter().map(Cell::from).any(is_long),
             _ => false,
@@ -197,7 +197,7 @@ impl<'a> ChunkColumn<'a> {
         let id = |value: &Value| Ok(node_of(value)?.map_or(NULL_ID, |id| id.0.min(NULL_ID)));
         match self {
             ChunkColumn::Nodes(ids) => Ok(ids.clone()),
-            ChunkColumn::Same(value) => id(value).map(|id| vec![id; rows]),
+            ChunkColumn::Constant(value) => id(value).map(|id| vec![id; rows]),
             _ => (0..rows).map(|row| id(&self.cell(row).as_value())).collect(),
         }
     }
@@ -209,7 +209,7 @@ impl<'a> ChunkColumn<'a> {
     pub(super) fn booleans(&self, rows: usize) -> Result<Cow<'_, [Option<bool>]>> {
         match self {
             ChunkColumn::Booleans(booleans) => Ok(Cow::Borrowed(booleans)),
-            ChunkColumn::Same(value) => Ok(vec![truth(value)?; rows].into()),
+            ChunkColumn::Constant(value) => Ok(vec![truth(value)?; rows].into()),
             _ => (0..rows).map(|row| truth(&self.cell(row).as_value())).collect(),
         }
     }

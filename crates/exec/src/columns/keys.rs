@@ -41,10 +41,10 @@ fn exact_form(columns: &[&ChunkColumn<'_>]) -> Option<Form> {
     let fit = |ids: &[u64]| columns.len() == 1 || ids.iter().fold(0, |bits, id| bits | id) >> 32 == 0;
     let plain = |column: &&ChunkColumn<'_>| match column {
         ChunkColumn::Nodes(ids) if fit(ids) => Some(Plain::Node),
-        ChunkColumn::Same(Value::Node(id)) if fit(&[id.0]) => Some(Plain::Node),
+        ChunkColumn::Constant(Value::Node(id)) if fit(&[id.0]) => Some(Plain::Node),
         ChunkColumn::Relationships(ids) if fit(ids) => Some(Plain::Relationship),
-        ChunkColumn::Same(Value::Relationship(id)) if fit(&[id.0]) => Some(Plain::Relationship),
-        ChunkColumn::Integers(_) | ChunkColumn::Same(Value::Integer(_)) if columns.len() == 1 => {
+        ChunkColumn::Constant(Value::Relationship(id)) if fit(&[id.0]) => Some(Plain::Relationship),
+        ChunkColumn::Integers(_) | ChunkColumn::Constant(Value::Integer(_)) if columns.len() == 1 => {
             Some(Plain::Integer)
         }
         _ => None,
@@ -55,7 +55,7 @@ fn exact_form(columns: &[&ChunkColumn<'_>]) -> Option<Form> {
 fn codes(columns: &[&ChunkColumn<'_>], rows: usize) -> Vec<u64> {
     let mut codes = vec![0_u64; rows];
     let factor = if columns.len() <= 2 { 1 } else { MIXER };
-    let add = |code: &mut u64, own: u64| *code = code.wrapping_mul(factor).rotate_left(32) ^ own;
+    let add = |code: &mut u64, part: u64| *code = code.wrapping_mul(factor).rotate_left(32) ^ part;
     for column in columns {
         match column {
             ChunkColumn::Nodes(ids) => codes.iter_mut().zip(ids).for_each(|(code, id)| add(code, *id)),
@@ -65,9 +65,9 @@ fn codes(columns: &[&ChunkColumn<'_>], rows: usize) -> Vec<u64> {
             ChunkColumn::Cells(cells) => {
                 codes.iter_mut().zip(cells).for_each(|(code, cell)| add(code, cell.code()))
             }
-            ChunkColumn::Same(_) => {
-                let own = column.cell(0).code();
-                codes.iter_mut().for_each(|code| add(code, own));
+            ChunkColumn::Constant(_) => {
+                let part = column.cell(0).code();
+                codes.iter_mut().for_each(|code| add(code, part));
             }
             _ => codes.iter_mut().enumerate().for_each(|(row, code)| add(code, column.cell(row).code())),
         }
@@ -83,22 +83,23 @@ fn next_code(code: u64, probes: &mut usize) -> Result<u64> {
 }
 
 #[inline(always)]
-fn is_same(known: &[ChunkColumn<'_>], number: u32, columns: &[&ChunkColumn<'_>], row: usize) -> bool {
+fn is_same(keys: &[ChunkColumn<'_>], number: u32, columns: &[&ChunkColumn<'_>], row: usize) -> bool {
     for (at, column) in columns.iter().enumerate() {
-        let is_equal = match (&known[at], column) {
-            (ChunkColumn::Nodes(own), ChunkColumn::Nodes(ids)) => own[number as usize] == ids[row],
-            (ChunkColumn::Integers(own), ChunkColumn::Integers(numbers)) => {
-                own[number as usize] == numbers[row]
+        let is_equal = match (&keys[at], column) {
+            (ChunkColumn::Nodes(stored), ChunkColumn::Nodes(ids)) => stored[number as usize] == ids[row],
+            (ChunkColumn::Integers(stored), ChunkColumn::Integers(numbers)) => {
+                stored[number as usize] == numbers[row]
             }
-            (ChunkColumn::Cells(own), ChunkColumn::Cells(cells)) => {
-                own[number as usize].order(cells[row]).is_eq()
+            (ChunkColumn::Cells(stored), ChunkColumn::Cells(cells)) => {
+                stored[number as usize].order(cells[row]).is_eq()
             }
-            (ChunkColumn::Values(own), ChunkColumn::Values(values))
-                if let (Value::String(own), Value::String(text)) = (&own[number as usize], &values[row]) =>
+            (ChunkColumn::Values(stored), ChunkColumn::Values(values))
+                if let (Value::String(stored), Value::String(text)) =
+                    (&stored[number as usize], &values[row]) =>
             {
-                own == text
+                stored == text
             }
-            (own, _) => own.cell(number as usize).order(column.cell(row)).is_eq(),
+            (stored, _) => stored.cell(number as usize).order(column.cell(row)).is_eq(),
         };
         if !is_equal {
             return false;
@@ -142,8 +143,8 @@ impl<'a> KeyTable<'a> {
                     }
                     Entry::Occupied(_) => code = next_code(code, &mut probes)?,
                     Entry::Vacant(position) => {
-                        for (own, column) in self.columns.iter_mut().zip(columns) {
-                            own.push_from(column, row);
+                        for (stored, column) in self.columns.iter_mut().zip(columns) {
+                            stored.push_from(column, row);
                         }
                         new.push(row as u32);
                         break *position.insert(count);

@@ -26,7 +26,7 @@ use samyama_graph::{Graph, Value};
 
 use self::chunk::Chunk;
 use self::pipeline::Pipeline;
-use self::steps::Need;
+use self::steps::Requirements;
 use crate::expression::Context;
 use crate::plan::{ChunkOptions, SlotSet};
 use crate::{ExecError, Plan, PlanMode};
@@ -52,8 +52,8 @@ pub(crate) struct Columns<'a> {
     chunk: Chunk<'a>,
     at: usize,
     /// How many rows the next chunk should have.
-    wanted: usize,
-    wanted_max: usize,
+    target_rows: usize,
+    target_rows_max: usize,
 }
 
 impl<'a> Columns<'a> {
@@ -64,20 +64,30 @@ impl<'a> Columns<'a> {
         context: &mut Context<'a>,
     ) -> Result<Self> {
         let config = RuntimeConfig { graph, slots: plan.slots(), chunks };
-        let need = Need { slots: SlotSet::of(&plan.root().slots), takes_weights: false, takes_all: false };
+        let required = Requirements {
+            slots: SlotSet::new(&plan.root().slots),
+            accepts_weights: false,
+            consumes_all: false,
+        };
         let number = (plan.mode() == PlanMode::Profile).then_some(1);
-        let mut pipeline = Pipeline::of(&plan.root().input, number, need, config, context)?;
+        let mut pipeline = Pipeline::build(&plan.root().input, number, required, config, context)?;
         pipeline.feed(Chunk::new(1));
-        let wanted_max = chunks.rows.get();
-        Ok(Columns { pipeline, chunk: Chunk::new(0), at: 0, wanted: FIRST_ROWS.min(wanted_max), wanted_max })
+        let target_rows_max = chunks.rows.get();
+        Ok(Columns {
+            pipeline,
+            chunk: Chunk::new(0),
+            at: 0,
+            target_rows: FIRST_ROWS.min(target_rows_max),
+            target_rows_max,
+        })
     }
 
     /// Writes the next row of the result. Returns false at the end.
     pub(crate) fn next(&mut self, row: &mut [Value], context: &mut Context<'a>) -> Result<bool> {
         if self.at == self.chunk.rows {
-            let Some(chunk) = self.pipeline.next(self.wanted, context)? else { return Ok(false) };
+            let Some(chunk) = self.pipeline.next(self.target_rows, context)? else { return Ok(false) };
             (self.chunk, self.at) = (chunk, 0);
-            self.wanted = (self.wanted * 2).min(self.wanted_max);
+            self.target_rows = (self.target_rows * 2).min(self.target_rows_max);
         }
         self.chunk.load(self.at, SlotSet::ALL, row);
         self.at += 1;

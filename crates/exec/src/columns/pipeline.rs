@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::chunk::Chunk;
-use super::steps::{Need, PlanStep, StepRole, chain};
+use super::steps::{PlanStep, Requirements, StepRole, chain};
 use super::{Result, RuntimeConfig, stages};
 use crate::expression::Context;
 use crate::plan::Operator;
@@ -14,8 +14,8 @@ pub(super) trait Stage<'a> {
     /// Takes the next input. It is called only after `next` has returned None.
     fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()>;
 
-    /// Returns about `wanted` rows, or None if the stage needs more input.
-    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>>;
+    /// Returns about `target_rows` rows, or None if the stage needs more input.
+    fn next(&mut self, target_rows: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>>;
 
     /// Returns an upper bound on the input rows still needed.
     fn input_rows_max(&self) -> usize {
@@ -33,14 +33,14 @@ pub(super) struct Pipeline<'a> {
 
 impl<'a> Pipeline<'a> {
     /// Builds the pipeline that ends with `operator`.
-    pub(super) fn of(
+    pub(super) fn build(
         operator: &'a Operator,
         number: Option<usize>,
-        need: Need,
+        required: Requirements,
         config: RuntimeConfig<'a>,
         context: &mut Context<'a>,
     ) -> Result<Self> {
-        Self::new(chain(operator, number, need, config.graph), config, context)
+        Self::new(chain(operator, number, required, config.graph), config, context)
     }
 
     pub(super) fn new(
@@ -56,10 +56,14 @@ impl<'a> Pipeline<'a> {
         self.input.push_back(input);
     }
 
-    /// Returns about `wanted` rows, or None if the input is exhausted.
-    pub(super) fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+    /// Returns about `target_rows` rows, or None if the input is exhausted.
+    pub(super) fn next(
+        &mut self,
+        target_rows: usize,
+        context: &mut Context<'a>,
+    ) -> Result<Option<Chunk<'a>>> {
         let mut input = std::mem::take(&mut self.input);
-        let chunk = self.next_of(0..self.stages.len(), &mut input, wanted, context);
+        let chunk = self.next_in_range(0..self.stages.len(), &mut input, target_rows, context);
         self.input = input;
         chunk
     }
@@ -70,17 +74,17 @@ impl<'a> Pipeline<'a> {
     }
 
     /// Like `next`, for a range of stages. The first one reads `input`.
-    pub(super) fn next_of(
+    pub(super) fn next_in_range(
         &mut self,
         stages: Range<usize>,
         input: &mut VecDeque<Chunk<'a>>,
-        wanted: usize,
+        target_rows: usize,
         context: &mut Context<'a>,
     ) -> Result<Option<Chunk<'a>>> {
         let Some(last) = stages.clone().next_back() else { return Ok(input.pop_front()) };
-        let mut requested = wanted;
+        let mut requested = target_rows;
         loop {
-            if let Some(chunk) = self.run(last, context, |stage, context| stage.next(wanted, context))? {
+            if let Some(chunk) = self.run(last, context, |stage, context| stage.next(target_rows, context))? {
                 context.steps(chunk.rows)?;
                 return Ok(Some(chunk));
             }
@@ -88,7 +92,7 @@ impl<'a> Pipeline<'a> {
             if requested == 0 {
                 return Ok(None);
             }
-            let Some(chunk) = self.next_of(stages.start..last, input, requested, context)? else {
+            let Some(chunk) = self.next_in_range(stages.start..last, input, requested, context)? else {
                 return Ok(None);
             };
             self.run(last, context, |stage, context| stage.feed(chunk, context).map(|()| None))?;

@@ -6,14 +6,14 @@ use samyama_graph::{Direction, Graph};
 
 use crate::plan::{Expand, Expression, LabelExpression, Operator, PatternDirection, SlotSet};
 
-/// What the operators above need from the rows of an operator.
+/// What downstream operators require of an operator's output.
 #[derive(Clone, Copy)]
-pub(super) struct Need {
+pub(super) struct Requirements {
     pub(super) slots: SlotSet,
     /// Equal rows may come as one row with a weight.
-    pub(super) takes_weights: bool,
+    pub(super) accepts_weights: bool,
     /// All rows will be consumed, so time to first row does not matter.
-    pub(super) takes_all: bool,
+    pub(super) consumes_all: bool,
 }
 
 /// An operator with everything that is needed to build its stage. Each thread builds its own stage from it.
@@ -22,11 +22,11 @@ pub(super) struct PlanStep<'a> {
     pub(super) operator: &'a Operator,
     /// The number of the operator, if the plan is profiled.
     pub(super) number: Option<usize>,
-    pub(super) need: Need,
+    pub(super) required: Requirements,
     /// The conditions that a filter has to test.
     pub(super) conditions: Vec<&'a Expression>,
-    /// The expansion below this one, if both are only counted. It then has no step of its own.
-    pub(super) counted_with: Option<&'a Expand>,
+    /// The child expansion, fused into this step if both are only counted.
+    pub(super) fused_expand: Option<&'a Expand>,
 }
 
 /// How the stage of an operator depends on its input.
@@ -58,17 +58,17 @@ fn role(operator: &Operator) -> StepRole {
 }
 
 /// Returns whether a subquery processes rows independently and so can run on a whole chunk.
-pub(super) fn runs_for_chunks(operator: &Operator) -> bool {
+pub(super) fn is_vectorizable(operator: &Operator) -> bool {
     matches!(operator, Operator::Argument(_))
-        || (role(operator) == StepRole::EachRow && operator.input().is_some_and(runs_for_chunks))
+        || (role(operator) == StepRole::EachRow && operator.input().is_some_and(is_vectorizable))
 }
 
 impl PlanStep<'_> {
     pub(super) fn role(&self) -> StepRole {
         match self.operator {
-            // Such a DISTINCT runs as a grouping without aggregates, which several threads can share.
-            Operator::Distinct(o) if self.need.takes_all => {
-                let others = self.slots_from(&o.input) - SlotSet::of(&o.slots);
+            // This DISTINCT runs as a parallel grouping without aggregates.
+            Operator::Distinct(o) if self.required.consumes_all => {
+                let others = self.slots_from(&o.input) - SlotSet::new(&o.slots);
                 if others == SlotSet::NONE && !o.slots.is_empty() {
                     StepRole::Source
                 } else {
@@ -81,7 +81,7 @@ impl PlanStep<'_> {
 
     /// Returns the needed slots that a child writes, or an operator below it.
     pub(super) fn slots_from(&self, child: &Operator) -> SlotSet {
-        self.need.slots & child.subtree_slots(Operator::slots_written)
+        self.required.slots & child.subtree_slots(Operator::slots_written)
     }
 
     /// Returns the number of a child, if the plan is profiled. The input is child 0.
@@ -93,21 +93,21 @@ impl PlanStep<'_> {
         )
     }
 
-    /// Returns what this operator needs from its input.
-    fn need_below(&self) -> Need {
+    /// Returns this operator's input requirements.
+    fn input_requirements(&self) -> Requirements {
         let used = match self.operator {
             Operator::Filter(_) => used_by(self.conditions.iter().copied()),
             Operator::Projection(o) => {
-                used_by(computed(o, self.need.slots).map(|(_, expression)| expression))
+                used_by(needed_items(o, self.required.slots).map(|(_, expression)| expression))
             }
             operator => operator.slots_above_input(Operator::slots_used),
         };
-        let need = Need { slots: self.need.slots | used, ..self.need };
+        let required = Requirements { slots: self.required.slots | used, ..self.required };
         match self.operator {
-            Operator::Distinct(_) => Need { takes_weights: true, ..need },
-            Operator::Skip(_) => Need { takes_weights: false, ..need },
-            Operator::Limit(_) => Need { takes_weights: false, takes_all: false, ..need },
-            _ => need,
+            Operator::Distinct(_) => Requirements { accepts_weights: true, ..required },
+            Operator::Skip(_) => Requirements { accepts_weights: false, ..required },
+            Operator::Limit(_) => Requirements { accepts_weights: false, consumes_all: false, ..required },
+            _ => required,
         }
     }
 }
@@ -117,7 +117,7 @@ pub(super) fn used_by<'e>(expressions: impl IntoIterator<Item = &'e Expression>)
 }
 
 /// Yields a projection's items, skipping those that are unused and infallible.
-pub(super) fn computed(
+pub(super) fn needed_items(
     projection: &crate::plan::Projection,
     needed: SlotSet,
 ) -> impl Iterator<Item = (u32, &Expression)> {
@@ -130,24 +130,24 @@ pub(super) fn computed(
 pub(super) fn chain<'a>(
     operator: &'a Operator,
     number: Option<usize>,
-    need: Need,
+    required: Requirements,
     graph: &Graph,
 ) -> Vec<PlanStep<'a>> {
     let mut conditions = Vec::new();
     if let Operator::Filter(filter) = operator {
         add_conjuncts(&filter.predicate, &mut conditions);
-        conditions.retain(|condition| !is_certain(condition, &filter.input, graph));
+        conditions.retain(|condition| !is_redundant(condition, &filter.input, graph));
     }
-    let mut step = PlanStep { operator, number, need, conditions, counted_with: None };
+    let mut step = PlanStep { operator, number, required, conditions, fused_expand: None };
     let mut steps = match operator.input() {
         Some(input) if step.role() != StepRole::Source => {
-            chain(input, step.number_of(0), step.need_below(), graph)
+            chain(input, step.number_of(0), step.input_requirements(), graph)
         }
         _ => Vec::with_capacity(8),
     };
     if let Some((at, first)) = counted_pair(&steps, &step) {
         steps.truncate(at);
-        step.counted_with = Some(first);
+        step.fused_expand = Some(first);
     }
     steps.push(step);
     steps
@@ -161,8 +161,8 @@ fn counted_pair<'a>(steps: &[PlanStep<'a>], step: &PlanStep<'a>) -> Option<(usiz
         !(matches!(candidate.operator, Operator::Filter(_)) && candidate.conditions.is_empty())
     })?;
     let Operator::Expand(first) = steps[at].operator else { return None };
-    let written = SlotSet::of(&[first.relationship, first.to, second.relationship, second.to]);
-    let is_counted = step.need.takes_weights && step.need.slots & written == SlotSet::NONE;
+    let written = SlotSet::new(&[first.relationship, first.to, second.relationship, second.to]);
+    let is_counted = step.required.accepts_weights && step.required.slots & written == SlotSet::NONE;
     (is_counted && second.from == first.to && !first.into && !second.into).then_some((at, first))
 }
 
@@ -177,13 +177,13 @@ fn add_conjuncts<'a>(predicate: &'a Expression, conjuncts: &mut Vec<&'a Expressi
 ///
 /// For example, if all `KNOWS` relationships end at a `Person`, then `-[:KNOWS]->(b:Person)` needs no test. The
 /// planner cannot decide this, because its plan is also used after the graph has changed.
-fn is_certain(condition: &Expression, input: &Operator, graph: &Graph) -> bool {
+fn is_redundant(condition: &Expression, input: &Operator, graph: &Graph) -> bool {
     let Expression::HasLabels { entity, labels: LabelExpression::LabelName { name } } = condition else {
         return false;
     };
     let Expression::Slot { slot } = **entity else { return false };
     let (types, direction) = match input {
-        Operator::Filter(o) => return is_certain(condition, &o.input, graph),
+        Operator::Filter(o) => return is_redundant(condition, &o.input, graph),
         Operator::Expand(o) if o.to == slot => (&o.types, o.direction),
         Operator::VarLengthExpand(o) if o.to == slot && o.min > 0 => (&o.types, o.direction),
         Operator::RelationshipScan(o) if o.end == slot => (&o.types, o.direction),
@@ -193,10 +193,10 @@ fn is_certain(condition: &Expression, input: &Operator, graph: &Graph) -> bool {
     // A restricted graph has no precomputed counts.
     !graph.is_restricted()
         && !types.is_empty()
-        && types.iter().all(|type_name| all_lead_to(type_name, direction, name, graph))
+        && types.iter().all(|type_name| all_end_at_label(type_name, direction, name, graph))
 }
 
-fn all_lead_to(type_name: &Arc<str>, direction: PatternDirection, label: &str, graph: &Graph) -> bool {
+fn all_end_at_label(type_name: &Arc<str>, direction: PatternDirection, label: &str, graph: &Graph) -> bool {
     let (Some(type_id), Some(label)) = (graph.relationship_type(type_name), graph.label(label)) else {
         return false;
     };

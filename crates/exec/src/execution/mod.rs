@@ -37,7 +37,7 @@ pub struct Finished {
     pub builds: Vec<Arc<SchemaBuild>>,
     /// Net memory allocated by applying the effects to the draft.
     pub draft_bytes: isize,
-    /// What the statement read. Empty if it ran on a view.
+    /// The statement's read set. Empty if it ran on a view.
     pub reads: ReadSet,
     /// The reads that snapshot isolation does not validate.
     pub snapshot_reads: ReadSet,
@@ -123,9 +123,9 @@ impl<'a> Execution<'a> {
 
     /// Returns the next rows, or None at the end.
     ///
-    /// Rows that were produced before an error are returned first, in a batch of their own:
-    /// `UNWIND [1, 2, 0] AS x RETURN 1 / x` returns two rows, and the next call returns the error. After an
-    /// error the draft may contain some of the statement's changes.
+    /// Rows that were produced before an error are returned first, in a separate batch: `UNWIND [1, 2, 0] AS
+    /// x RETURN 1 / x` returns two rows, and the next call returns the error. After an error the draft may
+    /// contain some of the statement's changes.
     ///
     /// # Errors
     /// The query failed, exceeded a limit, or was cancelled.
@@ -198,9 +198,9 @@ impl<'a> Execution<'a> {
     ///
     /// # Errors
     /// Shared memory is exhausted.
-    pub fn keep(&mut self, batch: &Batch) -> Result<(), ExecError> {
+    pub fn reserve_retained(&mut self, batch: &Batch) -> Result<(), ExecError> {
         self.context.memory.resume(self.used_bytes);
-        self.context.memory.keep(batch.bytes)
+        self.context.memory.reserve_retained(batch.bytes)
     }
 
     /// Returns the effects, the read set, the counters and the profile.

@@ -32,22 +32,23 @@ enum Runtime<'a> {
 fn rows<'a>(plan: &'a Plan, context: &mut Context<'a>) -> Result<Runtime<'a>, ExecError> {
     // ProduceResults, the root, has the number 0. Operators below it are numbered from 1.
     let number = (plan.mode() == PlanMode::Profile).then_some(1);
-    OperatorBuilder::within(context, number, |builder| builder.build(&plan.root().input)).map(Runtime::Rows)
+    OperatorBuilder::with_context(context, number, |builder| builder.build(&plan.root().input))
+        .map(Runtime::Rows)
 }
 
 /// Opens the runtime that the plan requests.
-fn preferred<'a>(plan: &'a Plan, context: &mut Context<'a>) -> Result<Runtime<'a>, ExecError> {
+fn open_preferred<'a>(plan: &'a Plan, context: &mut Context<'a>) -> Result<Runtime<'a>, ExecError> {
     let (Some(chunks), &Access::Read(graph)) = (plan.chunks(), &context.access) else {
         return rows(plan, context);
     };
     context.move_to_pool_if(|| chunks.threads == Parallelism::AtOnce)?;
     match Columns::open(plan, chunks, graph, context) {
-        Err(error) if may_differ_by_rows(&error) => rows(plan, context),
+        Err(error) if should_retry_by_row(&error) => rows(plan, context),
         opened => Ok(Runtime::Columns(Box::new(opened?))),
     }
 }
 
-fn may_differ_by_rows(error: &ExecError) -> bool {
+fn should_retry_by_row(error: &ExecError) -> bool {
     matches!(error.kind, ErrorKind::Query | ErrorKind::MemoryLimit)
 }
 
@@ -55,7 +56,7 @@ impl<'a> Runner<'a> {
     pub(crate) fn open(plan: &'a Plan, context: &mut Context<'a>) -> Result<Self, ExecError> {
         let records_reads = context.statement.reads.is_some();
         context.statement.waits_for_columns = records_reads && plan.chunks().is_some();
-        let runtime = if records_reads { rows(plan, context) } else { preferred(plan, context) }?;
+        let runtime = if records_reads { rows(plan, context) } else { open_preferred(plan, context) }?;
         Ok(Runner { plan, runtime, returned: 0 })
     }
 
@@ -68,7 +69,7 @@ impl<'a> Runner<'a> {
     pub(crate) fn next(&mut self, row: &mut [Value], context: &mut Context<'a>) -> Result<bool, ExecError> {
         // This error signals a runtime switch.
         let pulled = if context.statement.can_switch_to_columns() {
-            Err(ExecError::budget_spent())
+            Err(ExecError::budget_exceeded())
         } else {
             self.pull(row, context)
         };
@@ -93,18 +94,19 @@ impl<'a> Runner<'a> {
         row: &mut [Value],
         context: &mut Context<'a>,
     ) -> Result<bool, ExecError> {
-        let open = if self.has_columns() && may_differ_by_rows(&error) {
+        let open = if self.has_columns() && should_retry_by_row(&error) {
             rows
-        } else if error.kind == ErrorKind::BudgetSpent && context.statement.can_switch_to_columns() {
+        } else if error.kind == ErrorKind::BudgetExceeded && context.statement.can_switch_to_columns() {
             context.with_recorder(|recorder| promote(recorder, self.plan, context.parameters));
-            preferred
+            open_preferred
         } else {
             return Err(error);
         };
         context.reset_for_rerun();
         row.fill(Value::Null);
         self.runtime = open(self.plan, context)?;
-        let found = (0..=self.returned).try_fold(true, |is_more, _| Ok(is_more && self.pull(row, context)?));
+        let found =
+            (0..=self.returned).try_fold(true, |has_more, _| Ok(has_more && self.pull(row, context)?));
         found.or_else(|error| self.switch_runtime(error, row, context))
     }
 }

@@ -80,9 +80,9 @@ pub(crate) fn add(a: Value, b: Value, context: &mut Context<'_>) -> Result<Value
         (Value::Float(x), Value::Integer(y)) => Ok(Value::Float(x + y as f64)),
         (Value::Float(x), Value::Float(y)) => Ok(Value::Float(x + y)),
         (Value::List(x), y) => {
-            let more = if let Value::List(y) = &y { y.as_slice() } else { std::slice::from_ref(&y) };
-            context.check_addition(&x, more)?;
-            extend_list(x, more, context)
+            let tail = if let Value::List(y) = &y { y.as_slice() } else { std::slice::from_ref(&y) };
+            context.check_addition(&x, tail)?;
+            extend_list(x, tail, context)
         }
         (x, Value::List(y)) => {
             context.memory.ensure_list(y.len() + 1)?;
@@ -114,16 +114,16 @@ fn concatenate(x: &str, y: &str, context: &Context<'_>) -> Result<Value, ExecErr
 
 /// Appends elements to a list. If nothing else refers to the list, for example because it is the result of
 /// another `+`, it is extended in place.
-fn extend_list(mut list: Arc<Vec<Value>>, more: &[Value], context: &Context<'_>) -> Result<Value, ExecError> {
-    let length = list.len() + more.len();
+fn extend_list(mut list: Arc<Vec<Value>>, tail: &[Value], context: &Context<'_>) -> Result<Value, ExecError> {
+    let length = list.len() + tail.len();
     context.memory.ensure_list(length)?;
     if let Some(items) = Arc::get_mut(&mut list) {
-        items.extend_from_slice(more);
+        items.extend_from_slice(tail);
         return Ok(Value::List(list));
     }
     let mut items = Vec::with_capacity(length);
     items.extend_from_slice(&list);
-    items.extend_from_slice(more);
+    items.extend_from_slice(tail);
     Ok(Value::from(items))
 }
 

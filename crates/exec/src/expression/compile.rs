@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::iterate::accumulating;
+use super::iterate::rewrite_accumulator;
 use super::{Expression, ExpressionNode, Labels, TokenCache, functions};
 use crate::plan::{Expression as Plan, LabelExpression, Operator, SubplanKind, UnaryOperator};
 use crate::{ExecError, Parameters};
@@ -131,7 +131,7 @@ impl Compiler<'_> {
                 initial: self.boxed(initial)?,
                 slot: *slot as usize,
                 list: self.boxed(list)?,
-                body: Box::new(accumulating(self.node(body)?, *accumulator as usize)),
+                body: Box::new(rewrite_accumulator(self.node(body)?, *accumulator as usize)),
             },
             Plan::Once { slot, value } => ExpressionNode::Once(*slot as usize, self.boxed(value)?),
             Plan::PathBuild { slots } => {

@@ -13,15 +13,15 @@ use samyama_graph::{Graph, KeyId, Value};
 
 use super::membership::Lists;
 use super::memory::Memory;
-use super::pattern::Matching;
+use super::pattern::MatchMode;
 use super::pattern_subject::Subject;
 use super::regex_cache::RegexCache;
-use super::shared_memory::Share;
+use super::shared_memory::BudgetReservation;
 use super::statement::Statement;
 use super::tokens::{KeyRef, TokenCache};
 use crate::limits::{
-    LIST_LENGTH_MAX, QUICK_OPERAND_LENGTH_MAX, QUICK_OPERAND_PARTS_MAX, QUICK_PLAN_BYTES_MAX,
-    QUICK_REGEX_STEPS_MAX, REGEX_STEPS_MAX,
+    INLINE_OPERAND_LENGTH_MAX, INLINE_OPERAND_PARTS_MAX, INLINE_PLAN_BYTES_MAX, INLINE_REGEX_STEPS_MAX,
+    LIST_LENGTH_MAX, REGEX_STEPS_MAX,
 };
 use crate::value_size::{check_items, has_more_parts};
 use crate::{Access, Caller, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters, Plan, WaitLimits};
@@ -123,7 +123,7 @@ impl<'a> Context<'a> {
             caller,
         };
         if let Some(memory) = &caller.resources.memory {
-            context.memory.join(Share::new(
+            context.memory.join(BudgetReservation::new(
                 &**memory,
                 context.wait_limits(),
                 context.limits.budget.is_some(),
@@ -141,7 +141,7 @@ impl<'a> Context<'a> {
     }
 
     /// Returns whether the statement is in a write transaction and so may be retried.
-    pub(crate) fn may_run_again(&self) -> bool {
+    pub(crate) fn is_retryable(&self) -> bool {
         self.statement.reads.is_some()
     }
 
@@ -154,18 +154,18 @@ impl<'a> Context<'a> {
         };
         // Downloads outlive the execution and have their own limit.
         untracked(|| {
-            files.open(url, &self.wait_limits(), self.may_run_again().then_some(&self.caller.waits.downloads))
+            files.open(url, &self.wait_limits(), self.is_retryable().then_some(&self.caller.waits.downloads))
         })
     }
 
     /// Prepares helper contexts, which together may use half of the remaining memory.
     pub(crate) fn fork(&self, graph: &'a Graph, contexts: usize) -> Fork<'a> {
-        let left_bytes = self.limits.memory_bytes_max.saturating_sub(self.memory.used_bytes());
+        let available_bytes = self.limits.memory_bytes_max.saturating_sub(self.memory.used_bytes());
         Fork {
             graph,
             parameters: self.parameters,
             clock_and_seed: self.clock_and_seed.clone(),
-            limits: Limits { memory_bytes_max: left_bytes / 2 / contexts, ..self.limits.clone() },
+            limits: Limits { memory_bytes_max: available_bytes / 2 / contexts, ..self.limits.clone() },
             cancel: self.cancel.clone(),
             caller: self.caller,
             stop: CancelFlag::default(),
@@ -225,7 +225,7 @@ impl<'a> Context<'a> {
             return Err(ExecError::timed_out());
         }
         if self.limits.budget.is_some_and(|budget| now >= budget) {
-            return Err(ExecError::budget_spent());
+            return Err(ExecError::budget_exceeded());
         }
         Ok(())
     }
@@ -244,12 +244,12 @@ impl<'a> Context<'a> {
     /// Restarts the statement on the pool if it runs on a serving thread, and its next operation `is_slow` and cannot be interrupted.
     #[inline]
     pub(crate) fn move_to_pool_if(&self, is_slow: impl FnOnce() -> bool) -> Result<(), ExecError> {
-        if self.limits.budget.is_some() && is_slow() { Err(ExecError::budget_spent()) } else { Ok(()) }
+        if self.limits.budget.is_some() && is_slow() { Err(ExecError::budget_exceeded()) } else { Ok(()) }
     }
 
     /// Call before building a plan's operators, which is not interruptible.
     pub(crate) fn check_before_build(&self, plan: &Plan) -> Result<(), ExecError> {
-        self.move_to_pool_if(|| plan.document_bytes > QUICK_PLAN_BYTES_MAX)
+        self.move_to_pool_if(|| plan.document_bytes > INLINE_PLAN_BYTES_MAX)
     }
 
     /// Call before reading a label or type count, which requires a scan if entities are hidden from the user.
@@ -266,7 +266,7 @@ impl<'a> Context<'a> {
     #[inline]
     pub(crate) fn check_if_long(&self, operand: &Value) -> Result<(), ExecError> {
         match operand {
-            Value::String(text) if text.len() <= QUICK_OPERAND_LENGTH_MAX => Ok(()),
+            Value::String(text) if text.len() <= INLINE_OPERAND_LENGTH_MAX => Ok(()),
             Value::String(_)
             | Value::Bytes(_)
             | Value::List(_)
@@ -279,7 +279,7 @@ impl<'a> Context<'a> {
     }
 
     fn check_long(&self, operand: &Value) -> Result<(), ExecError> {
-        self.move_to_pool_if(|| has_more_parts(operand, QUICK_OPERAND_PARTS_MAX))?;
+        self.move_to_pool_if(|| has_more_parts(operand, INLINE_OPERAND_PARTS_MAX))?;
         self.check_if_due()
     }
 
@@ -325,7 +325,7 @@ impl<'a> Context<'a> {
         }
         self.check_if_long(list)?;
         let mut lists = std::mem::take(&mut self.lists);
-        let found = lists.contain(value, list, &self.memory, || self.check_if_due());
+        let found = lists.contains(value, list, &self.memory, || self.check_if_due());
         self.lists = lists;
         found
     }
@@ -334,19 +334,19 @@ impl<'a> Context<'a> {
     /// so expensive cases move to the pool.
     pub fn matches_regex(&mut self, text: &str, pattern: &Arc<str>) -> Result<bool, ExecError> {
         let subject = Subject::new(text, pattern, &self.memory)?;
-        Ok(self.regex_for(&subject, pattern, Matching::Whole)?.is_match(&subject.bytes))
+        Ok(self.regex_for(&subject, pattern, MatchMode::Whole)?.is_match(&subject.bytes))
     }
 
     pub(crate) fn regex_for(
         &mut self,
         subject: &Subject<'_>,
         pattern: &Arc<str>,
-        matching: Matching,
+        mode: MatchMode,
     ) -> Result<&Arc<regex::bytes::Regex>, ExecError> {
-        let must_be_quick = self.limits.budget.is_some();
-        self.move_to_pool_if(|| subject.text.len() > QUICK_OPERAND_LENGTH_MAX)?;
+        let is_inline = self.limits.budget.is_some();
+        self.move_to_pool_if(|| subject.text.len() > INLINE_OPERAND_LENGTH_MAX)?;
         self.check()?;
-        let compiled = self.regexes.get(pattern, matching, subject.ending, must_be_quick, &self.memory)?;
+        let compiled = self.regexes.get(pattern, mode, subject.ending, is_inline, &self.memory)?;
         let lines = subject.before_marker();
         if compiled.unsupported_line_breaks.iter().any(|&line_break| lines.contains(line_break)) {
             let message = "With the flag `m`, `^` and `$` do not support U+0085, U+2028 or U+2029 inside the string, nor a \
@@ -361,8 +361,8 @@ impl<'a> Context<'a> {
             );
             return Err(ExecError::argument_error("InvalidArgumentValue", message));
         }
-        if must_be_quick && steps > QUICK_REGEX_STEPS_MAX {
-            return Err(ExecError::budget_spent());
+        if is_inline && steps > INLINE_REGEX_STEPS_MAX {
+            return Err(ExecError::budget_exceeded());
         }
         self.memory.ensure(compiled.cost.search_bytes)?;
         Ok(&compiled.regex)

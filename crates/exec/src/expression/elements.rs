@@ -11,7 +11,7 @@ use std::sync::Arc;
 use samyama_graph::Value;
 use smallvec::SmallVec;
 
-use super::functions::{Range, SplitPieces, range_of};
+use super::functions::{Range, SplitIter, range_of};
 use super::{Context, Expression, ExpressionNode};
 use crate::ExecError;
 
@@ -25,13 +25,13 @@ pub(crate) enum Elements {
     Owned(std::vec::IntoIter<Value>),
     Range(Range),
     /// The lazily computed result of `split`.
-    Parts(SplitPieces),
+    Parts(SplitIter),
     Single(Option<Value>),
 }
 
 impl Elements {
     /// Returns None if the value is null.
-    pub(crate) fn of(value: Value) -> Option<Self> {
+    pub(crate) fn from_value(value: Value) -> Option<Self> {
         Some(match value {
             Value::Null => return None,
             Value::List(items) => match Arc::try_unwrap(items) {
@@ -53,11 +53,10 @@ impl Elements {
         }
     }
 
-    /// Returns how many elements are left.
-    pub(crate) fn left(&self) -> u64 {
+    pub(crate) fn remaining(&self) -> u64 {
         match self {
-            Elements::Range(range) => range.left(),
-            Elements::Parts(parts) => parts.left() as u64,
+            Elements::Range(range) => range.remaining(),
+            Elements::Parts(parts) => parts.remaining() as u64,
             _ => self.rest().len() as u64,
         }
     }
@@ -98,7 +97,7 @@ impl ExpressionNode {
             }
             return Ok(Some(Elements::Range(range_of(&bounds, true)?)));
         }
-        self.evaluate(row, context).map(Elements::of)
+        self.evaluate(row, context).map(Elements::from_value)
     }
 }
 

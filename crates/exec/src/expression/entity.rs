@@ -47,7 +47,7 @@ pub(crate) fn node_of(value: &Value) -> Result<Option<NodeId>, ExecError> {
 /// Returns `value.key`.
 pub(super) fn property(value: &Value, key: KeyRef, context: &mut Context<'_>) -> Result<Value, ExecError> {
     let graph = context.access.graph();
-    if let Some(entity) = Entity::of(value) {
+    if let Some(entity) = Entity::from_value(value) {
         context.statement.hits += 1;
         context.depend_on(|| Read::Property(entity, Arc::clone(context.tokens.key_name(key))));
     }
@@ -64,9 +64,9 @@ pub(super) fn property(value: &Value, key: KeyRef, context: &mut Context<'_>) ->
             if !found.is_null() || graph.relationship(*id).is_some() {
                 return Ok(found);
             }
-            let left = context.statement.dangling.get(id).ok_or_else(|| deleted_relationship(*id))?;
-            let kept = left.properties.iter().find(|(stored_key, _)| Some(*stored_key) == key);
-            Ok(kept.map_or(Value::Null, |(_, value)| value.clone()))
+            let dangling = context.statement.dangling.get(id).ok_or_else(|| deleted_relationship(*id))?;
+            let entry = dangling.properties.iter().find(|(stored_key, _)| Some(*stored_key) == key);
+            Ok(entry.map_or(Value::Null, |(_, value)| value.clone()))
         }
         other => property_of_value(other, context.tokens.key_name(key)),
     }
@@ -74,7 +74,7 @@ pub(super) fn property(value: &Value, key: KeyRef, context: &mut Context<'_>) ->
 
 /// Returns `value[name]`, or `value.name` if the name is only known at run time.
 pub(crate) fn property_by_name(value: &Value, name: &str, context: &Context<'_>) -> Result<Value, ExecError> {
-    if let Some(entity) = Entity::of(value) {
+    if let Some(entity) = Entity::from_value(value) {
         context.depend_on(|| Read::Property(entity, name.into()));
     }
     let graph = context.graph();
@@ -115,7 +115,7 @@ fn property_of_value(value: &Value, name: &str) -> Result<Value, ExecError> {
 /// Returns all properties of a node, relationship or map as a map. Returns None for any other value.
 pub(crate) fn entity_properties(value: &Value, context: &Context<'_>) -> Result<Option<Arc<Map>>, ExecError> {
     let graph = context.graph();
-    if let Some(entity) = Entity::of(value) {
+    if let Some(entity) = Entity::from_value(value) {
         context.depend_on(|| Read::Content(entity));
     }
     // A packed list takes several times its stored size once it is read.
@@ -174,8 +174,8 @@ fn test_labels(value: &Value, labels: &Labels, context: &mut Context<'_>) -> boo
                 context.tokens.label(*label, graph).is_some_and(|label| graph.has_label(*id, label))
             }
             Value::Relationship(id) => {
-                let wanted = context.tokens.relationship_type(*type_ref, context.access.graph());
-                wanted.is_some() && wanted == relationship_type(*id, context)
+                let expected = context.tokens.relationship_type(*type_ref, context.access.graph());
+                expected.is_some() && expected == relationship_type(*id, context)
             }
             Value::VirtualRelationship(relationship) => {
                 relationship.type_name == *context.tokens.type_name(*type_ref)

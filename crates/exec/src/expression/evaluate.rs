@@ -17,7 +17,7 @@ impl Expression {
     }
 
     /// Evaluates a list from which the caller builds a set or vector, and reserves the memory for that.
-    pub(crate) fn evaluate_with_scratch(&self, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+    pub(crate) fn evaluate_with_scratch(&self, row: &mut [Value], context: &mut Context<'_>) -> EvalResult {
         let list = self.evaluate(row, context)?;
         context.memory.ensure_scratch(&list)?;
         Ok(list)
@@ -49,7 +49,7 @@ impl ExpressionNode {
     }
 
     #[cold]
-    fn check_and_evaluate(&self, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+    fn check_and_evaluate(&self, row: &mut [Value], context: &mut Context<'_>) -> EvalResult {
         context.check()?;
         self.evaluate(row, context)
     }
@@ -70,7 +70,7 @@ impl ExpressionNode {
             ExpressionNode::And(operands) => connective(operands, false, row, context),
             ExpressionNode::Or(operands) => connective(operands, true, row, context),
             ExpressionNode::Not(operand) => not(operand, row, context),
-            ExpressionNode::IsNull(operand, wanted) => is_null(operand, *wanted, row, context),
+            ExpressionNode::IsNull(operand, expected) => is_null(operand, *expected, row, context),
             ExpressionNode::Negate(operand) => negate(operand, row, context),
             ExpressionNode::Binary(operator, a, b) => binary(*operator, a, b, row, context),
             ExpressionNode::Index(container, index) => indexed(container, index, row, context),
@@ -108,9 +108,9 @@ impl ExpressionNode {
     }
 }
 
-type Evaluated = Result<Value, ExecError>;
+type EvalResult = Result<Value, ExecError>;
 
-fn property(value: &ExpressionNode, key: KeyRef, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn property(value: &ExpressionNode, key: KeyRef, row: &mut [Value], context: &mut Context<'_>) -> EvalResult {
     let value = value.evaluate(row, context)?;
     entity::property(&value, key, context)
 }
@@ -121,34 +121,34 @@ fn compare(
     b: &ExpressionNode,
     row: &mut [Value],
     context: &mut Context<'_>,
-) -> Evaluated {
+) -> EvalResult {
     let (a, b) = (a.operand(row, context)?, b.evaluate(row, context)?);
     Ok(logic::from_truth(logic::compare(operator, &a, &b)))
 }
 
 /// A null slot is indistinguishable from an empty cache, so null results are recomputed.
-fn once(slot: usize, value: &ExpressionNode, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn once(slot: usize, value: &ExpressionNode, row: &mut [Value], context: &mut Context<'_>) -> EvalResult {
     if row[slot].is_null() {
         row[slot] = value.evaluate(row, context)?;
     }
     Ok(row[slot].clone())
 }
 
-fn not(operand: &ExpressionNode, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn not(operand: &ExpressionNode, row: &mut [Value], context: &mut Context<'_>) -> EvalResult {
     let operand = operand.evaluate(row, context)?;
     Ok(logic::from_truth(logic::truth(&operand)?.map(|truth| !truth)))
 }
 
 fn is_null(
     operand: &ExpressionNode,
-    wanted: bool,
+    expected: bool,
     row: &mut [Value],
     context: &mut Context<'_>,
-) -> Evaluated {
-    Ok(Value::Boolean(operand.evaluate(row, context)?.is_null() == wanted))
+) -> EvalResult {
+    Ok(Value::Boolean(operand.evaluate(row, context)?.is_null() == expected))
 }
 
-fn negate(operand: &ExpressionNode, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn negate(operand: &ExpressionNode, row: &mut [Value], context: &mut Context<'_>) -> EvalResult {
     let operand = operand.evaluate(row, context)?;
     arithmetic::negate(&operand)
 }
@@ -159,7 +159,7 @@ fn binary(
     b: &ExpressionNode,
     row: &mut [Value],
     context: &mut Context<'_>,
-) -> Evaluated {
+) -> EvalResult {
     let a = a.evaluate(row, context)?;
     let b = b.evaluate(row, context)?;
     apply_binary(operator, a, b, context)
@@ -170,7 +170,7 @@ fn indexed(
     index: &ExpressionNode,
     row: &mut [Value],
     context: &mut Context<'_>,
-) -> Evaluated {
+) -> EvalResult {
     let (container, index) = (container.evaluate(row, context)?, index.operand(row, context)?);
     entity::index(&container, &index, context)
 }
@@ -181,7 +181,7 @@ fn slice(
     end: Option<&ExpressionNode>,
     row: &mut [Value],
     context: &mut Context<'_>,
-) -> Evaluated {
+) -> EvalResult {
     let list = list.evaluate(row, context)?;
     let start = start.map(|e| e.evaluate(row, context)).transpose()?;
     let end = end.map(|e| e.evaluate(row, context)).transpose()?;
@@ -194,7 +194,7 @@ fn has_labels(
     labels: &Labels,
     row: &mut [Value],
     context: &mut Context<'_>,
-) -> Evaluated {
+) -> EvalResult {
     let value = value.evaluate(row, context)?;
     entity::has_labels(&value, labels, context)
 }
@@ -204,7 +204,7 @@ fn is_type(
     kind: &ValueType,
     row: &mut [Value],
     context: &mut Context<'_>,
-) -> Evaluated {
+) -> EvalResult {
     Ok(Value::Boolean(kind.includes(&value.operand(row, context)?)))
 }
 
@@ -213,7 +213,7 @@ fn call(
     arguments: &[ExpressionNode],
     row: &mut [Value],
     context: &mut Context<'_>,
-) -> Evaluated {
+) -> EvalResult {
     let mut values: SmallVec<[Value; 3]> = SmallVec::with_capacity(arguments.len());
     for argument in arguments {
         values.push(argument.evaluate(row, context)?);
@@ -221,7 +221,7 @@ fn call(
     function.call(&values, context)
 }
 
-fn coalesce(arguments: &[ExpressionNode], row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+fn coalesce(arguments: &[ExpressionNode], row: &mut [Value], context: &mut Context<'_>) -> EvalResult {
     for argument in arguments {
         let value = argument.evaluate(row, context)?;
         if !value.is_null() {
@@ -236,7 +236,7 @@ fn searched_case(
     otherwise: Option<&ExpressionNode>,
     row: &mut [Value],
     context: &mut Context<'_>,
-) -> Evaluated {
+) -> EvalResult {
     for (when, then) in branches {
         if logic::is_true(&when.evaluate(row, context)?)? {
             return then.evaluate(row, context);
@@ -251,7 +251,7 @@ fn simple_case(
     otherwise: Option<&ExpressionNode>,
     row: &mut [Value],
     context: &mut Context<'_>,
-) -> Evaluated {
+) -> EvalResult {
     let subject = subject.evaluate(row, context)?;
     for (when, then) in branches {
         let when = when.operand(row, context)?;
@@ -262,18 +262,18 @@ fn simple_case(
     otherwise.map_or(Ok(Value::Null), |e| e.evaluate(row, context))
 }
 
-/// Evaluates AND (`decisive` is false) or OR (`decisive` is true). It stops at the first operand that equals
-/// `decisive`. Otherwise the result is null if an operand was null.
+/// Evaluates AND (`short_circuit` is false) or OR (`short_circuit` is true). It stops at the first operand that equals
+/// `short_circuit`. Otherwise the result is null if an operand was null.
 fn connective(
     operands: &[ExpressionNode],
-    decisive: bool,
+    short_circuit: bool,
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
-    let mut result = Value::Boolean(!decisive);
+    let mut result = Value::Boolean(!short_circuit);
     for operand in operands {
         match logic::truth(&operand.evaluate(row, context)?)? {
-            Some(truth) if truth == decisive => return Ok(Value::Boolean(decisive)),
+            Some(truth) if truth == short_circuit => return Ok(Value::Boolean(short_circuit)),
             Some(_) => {}
             None => result = Value::Null,
         }

@@ -120,16 +120,16 @@ pub(super) fn reduce(
 pub(super) type Append = fn(Value, Value, &mut Context<'_>) -> Result<Value, ExecError>;
 
 /// Returns the body of a `reduce` with [`ExpressionNode::Accumulate`] wherever nothing reads the accumulator afterwards.
-pub(super) fn accumulating(mut body: ExpressionNode, slot: usize) -> ExpressionNode {
+pub(super) fn rewrite_accumulator(mut body: ExpressionNode, slot: usize) -> ExpressionNode {
     match &mut body {
-        ExpressionNode::Binary(BinaryOperator::Add, left, right) if matches!(**left, ExpressionNode::Slot(own) if own == slot) =>
+        ExpressionNode::Binary(BinaryOperator::Add, left, right) if matches!(**left, ExpressionNode::Slot(source) if source == slot) =>
         {
             let add: Append = |left, right, context| apply_binary(BinaryOperator::Add, left, right, context);
             return ExpressionNode::Accumulate(slot, add, right.clone());
         }
         ExpressionNode::Function(function, operands) if function.is_concatenation() => {
-            if let [ExpressionNode::Slot(own), right] = &operands[..]
-                && *own == slot
+            if let [ExpressionNode::Slot(source), right] = &operands[..]
+                && *source == slot
             {
                 return ExpressionNode::Accumulate(slot, concatenate, Box::new(right.clone()));
             }
@@ -137,7 +137,7 @@ pub(super) fn accumulating(mut body: ExpressionNode, slot: usize) -> ExpressionN
         ExpressionNode::SearchedCase(branches, otherwise)
         | ExpressionNode::SimpleCase(_, branches, otherwise) => {
             for result in branches.iter_mut().map(|(_, then)| then).chain(otherwise.as_deref_mut()) {
-                *result = accumulating(std::mem::replace(result, ExpressionNode::Slot(slot)), slot);
+                *result = rewrite_accumulator(std::mem::replace(result, ExpressionNode::Slot(slot)), slot);
             }
         }
         _ => {}

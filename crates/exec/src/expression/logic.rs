@@ -42,8 +42,8 @@ pub(super) fn xor(a: Option<bool>, b: Option<bool>) -> Option<bool> {
 
 /// Compares two values with an operator. None means null.
 pub(crate) fn compare(operator: ComparisonOperator, a: &Value, b: &Value) -> Option<bool> {
-    let by = |holds: fn(Ordering) -> bool| match compare::compare(a, b) {
-        Comparison::Ordered(ordering) => Some(holds(ordering)),
+    let compare_with = |test: fn(Ordering) -> bool| match compare::compare(a, b) {
+        Comparison::Ordered(ordering) => Some(test(ordering)),
         Comparison::Unordered => Some(false),
         Comparison::Null => None,
     };
@@ -52,16 +52,16 @@ pub(crate) fn compare(operator: ComparisonOperator, a: &Value, b: &Value) -> Opt
     match operator {
         ComparisonOperator::Equal => compare::equals(a, b),
         ComparisonOperator::NotEqual => compare::equals(a, b).map(|equal| !equal),
-        ComparisonOperator::Less => by(Ordering::is_lt),
-        ComparisonOperator::LessOrEqual => by(Ordering::is_le).or_else(equal),
-        ComparisonOperator::Greater => by(Ordering::is_gt),
-        ComparisonOperator::GreaterOrEqual => by(Ordering::is_ge).or_else(equal),
+        ComparisonOperator::Less => compare_with(Ordering::is_lt),
+        ComparisonOperator::LessOrEqual => compare_with(Ordering::is_le).or_else(equal),
+        ComparisonOperator::Greater => compare_with(Ordering::is_gt),
+        ComparisonOperator::GreaterOrEqual => compare_with(Ordering::is_ge).or_else(equal),
     }
 }
 
 /// Computes `a IN b`. It is false for an empty list, even if `a` is null. It is null if no element is equal
 /// and a comparison gave null.
-pub(super) fn contained(a: &Value, b: &Value) -> Option<bool> {
+pub(super) fn list_contains(a: &Value, b: &Value) -> Option<bool> {
     if b.is_null() {
         return None;
     }
@@ -77,9 +77,9 @@ pub(super) fn contained(a: &Value, b: &Value) -> Option<bool> {
 }
 
 /// Applies a predicate to two strings. The result is null if an operand is not a string.
-pub(super) fn string_predicate(a: &Value, b: &Value, holds: fn(&str, &str) -> bool) -> Value {
+pub(super) fn string_predicate(a: &Value, b: &Value, test: fn(&str, &str) -> bool) -> Value {
     match (a, b) {
-        (Value::String(a), Value::String(b)) => Value::Boolean(holds(a, b)),
+        (Value::String(a), Value::String(b)) => Value::Boolean(test(a, b)),
         _ => Value::Null,
     }
 }

@@ -10,7 +10,7 @@ use samyama_graph::compare::equals;
 use samyama_graph::{Equivalent, Value};
 
 use super::Memory;
-use super::logic::contained;
+use super::logic::list_contains;
 use crate::ExecError;
 
 /// Linear search is faster for shorter lists.
@@ -23,12 +23,12 @@ const INSERTS_PER_CHECK: usize = 128;
 /// The lists most recently searched by `IN`.
 #[derive(Default)]
 pub(crate) struct Lists {
-    known: Vec<Known>,
+    cached: Vec<CachedList>,
     /// The next entry to replace.
     next: usize,
 }
 
-struct Known {
+struct CachedList {
     /// Prevents address reuse without keeping the elements alive.
     list: Weak<Vec<Value>>,
     elements: Option<Elements>,
@@ -77,7 +77,7 @@ impl Elements {
 
     /// Computes `value IN list`. Returns None if the list must be searched: a comparison of lists or maps
     /// with nulls inside can be null.
-    fn contain(&self, value: &Value) -> Option<Option<bool>> {
+    fn contains(&self, value: &Value) -> Option<Option<bool>> {
         if value.is_null() {
             return Some(None);
         }
@@ -96,41 +96,41 @@ impl Lists {
     /// Computes `value IN list` if the list has a hash set.
     pub(super) fn look_up(&self, value: &Value, list: &Value) -> Option<Option<bool>> {
         let Value::List(items) = list else { return None };
-        let known = self.known.iter().find(|known| known.list.as_ptr() == Arc::as_ptr(items))?;
-        known.elements.as_ref()?.contain(value)
+        let cached = self.cached.iter().find(|cached| cached.list.as_ptr() == Arc::as_ptr(items))?;
+        cached.elements.as_ref()?.contains(value)
     }
 
     /// Computes `value IN list`. None means null.
-    pub(super) fn contain(
+    pub(super) fn contains(
         &mut self,
         value: &Value,
         list: &Value,
         memory: &Memory<'_>,
         check: impl Fn() -> Result<(), ExecError>,
     ) -> Result<Option<bool>, ExecError> {
-        let Value::List(items) = list else { return Ok(contained(value, list)) };
+        let Value::List(items) = list else { return Ok(list_contains(value, list)) };
         if items.len() < LENGTH_MIN {
-            return Ok(contained(value, list));
+            return Ok(list_contains(value, list));
         }
-        let Some(known) = self.known.iter_mut().find(|known| known.list.as_ptr() == Arc::as_ptr(items))
+        let Some(cached) = self.cached.iter_mut().find(|cached| cached.list.as_ptr() == Arc::as_ptr(items))
         else {
             self.cache_list(items);
-            return Ok(contained(value, list));
+            return Ok(list_contains(value, list));
         };
-        if known.elements.is_none() {
-            known.elements = Elements::new(items, memory, check)?;
+        if cached.elements.is_none() {
+            cached.elements = Elements::new(items, memory, check)?;
         }
-        let found = known.elements.as_ref().and_then(|elements| elements.contain(value));
-        Ok(found.unwrap_or_else(|| contained(value, list)))
+        let found = cached.elements.as_ref().and_then(|elements| elements.contains(value));
+        Ok(found.unwrap_or_else(|| list_contains(value, list)))
     }
 
     fn cache_list(&mut self, list: &Arc<Vec<Value>>) {
-        let new = Known { list: Arc::downgrade(list), elements: None };
-        if self.known.len() < LISTS_MAX {
-            self.known.push(new);
+        let new = CachedList { list: Arc::downgrade(list), elements: None };
+        if self.cached.len() < LISTS_MAX {
+            self.cached.push(new);
             return;
         }
-        self.known[self.next] = new;
+        self.cached[self.next] = new;
         self.next = (self.next + 1) % LISTS_MAX;
     }
 }
@@ -173,29 +173,32 @@ mod tests {
     fn hash_lookup_matches_linear_search() {
         let nulls = [Value::Null, list(vec![Value::Integer(1), Value::Null])];
         let requested: Vec<Value> = values().into_iter().chain(nulls.clone()).collect();
-        for more in [vec![], vec![nulls[0].clone()], vec![nulls[1].clone()], nulls.to_vec()] {
+        for extra in [vec![], vec![nulls[0].clone()], vec![nulls[1].clone()], nulls.to_vec()] {
             for omitted in 0..values().len() {
                 let mut items: Vec<Value> = values();
                 items.remove(omitted);
-                items.extend(more.clone());
+                items.extend(extra.clone());
                 let searched = list(items);
                 let (mut lists, memory) = (Lists::default(), Memory::new(usize::MAX));
                 for value in requested.iter().chain(&requested) {
-                    let found = lists.contain(value, &searched, &memory, || Ok(())).unwrap();
-                    assert_eq!(found, contained(value, &searched), "{value:?} IN {searched:?}");
+                    let found = lists.contains(value, &searched, &memory, || Ok(())).unwrap();
+                    assert_eq!(found, list_contains(value, &searched), "{value:?} IN {searched:?}");
                 }
-                assert!(lists.known[0].elements.is_some(), "the elements are found by hash");
+                assert!(lists.cached[0].elements.is_some(), "the elements are found by hash");
             }
         }
     }
 
     #[test]
-    fn without_memory_the_list_is_searched() {
+    fn low_memory_falls_back_to_linear_search() {
         let (mut lists, memory) = (Lists::default(), Memory::new(100));
         let searched = list((0..20).map(Value::Integer).collect());
         for _ in 0..3 {
-            assert_eq!(lists.contain(&Value::Integer(7), &searched, &memory, || Ok(())).unwrap(), Some(true));
+            assert_eq!(
+                lists.contains(&Value::Integer(7), &searched, &memory, || Ok(())).unwrap(),
+                Some(true)
+            );
         }
-        assert!(lists.known[0].elements.is_none());
+        assert!(lists.cached[0].elements.is_none());
     }
 }

@@ -13,34 +13,34 @@ use std::cell::Cell;
 use samyama_base::allocator::balance_bytes;
 use samyama_graph::{Graph, Value};
 
-use super::shared_memory::{Share, UNTRACKED_BYTES};
+use super::shared_memory::{BudgetReservation, UNTRACKED_BYTES};
 use crate::ExecError;
 use crate::limits::{LIST_LENGTH_MAX, STRING_BYTES_MAX};
 
 /// The memory of one execution.
 pub struct Memory<'a> {
-    /// The balance that the thread would have if the execution owned nothing.
+    /// The thread's net allocation, excluding this execution.
     base_bytes: Cell<isize>,
-    /// What the execution owned at the last call of `track`.
+    /// Usage at the last call to `track`.
     tracked_bytes: usize,
     peak_bytes: Cell<usize>,
     max_bytes: usize,
     /// The memory by operator number. Empty unless operators are profiled.
-    operators: Vec<Held>,
+    operators: Vec<OperatorMemory>,
     /// The running operator, when profiling.
     running: Option<usize>,
-    share: Option<Share<'a>>,
+    share: Option<BudgetReservation<'a>>,
     /// Usage covered by the current shared memory reservation.
     covered_bytes: Cell<usize>,
     /// Rows retained by the caller, and graph changes. They use shared memory but have separate limits.
-    kept_bytes: usize,
-    /// The part of `kept_bytes` freed by later changes.
+    retained_bytes: usize,
+    /// The part of `retained_bytes` freed by later changes.
     spare_bytes: usize,
 }
 
 /// An operator's current and peak memory.
 #[derive(Clone, Copy, Debug, Default)]
-struct Held {
+struct OperatorMemory {
     bytes: usize,
     peak_bytes: usize,
 }
@@ -56,13 +56,13 @@ impl<'a> Memory<'a> {
             running: None,
             share: None,
             covered_bytes: Cell::new(usize::MAX),
-            kept_bytes: 0,
+            retained_bytes: 0,
             spare_bytes: 0,
         }
     }
 
     /// Attaches this execution to the shared memory budget.
-    pub(crate) fn join(&mut self, share: Share<'a>) {
+    pub(crate) fn join(&mut self, share: BudgetReservation<'a>) {
         self.share = Some(share);
         self.covered_bytes.set(UNTRACKED_BYTES);
     }
@@ -70,25 +70,25 @@ impl<'a> Memory<'a> {
     /// Reserves shared memory for `bytes` in addition to the retained rows.
     fn cover(&self, bytes: usize) -> Result<(), ExecError> {
         if let Some(share) = &self.share {
-            let covered = share.cover(bytes + self.kept_bytes)?;
-            self.covered_bytes.set(covered - self.kept_bytes);
+            let covered = share.cover(bytes + self.retained_bytes)?;
+            self.covered_bytes.set(covered - self.retained_bytes);
         }
         Ok(())
     }
 
     /// Reserves shared memory for rows retained by the caller.
-    pub(crate) fn keep(&mut self, bytes: usize) -> Result<(), ExecError> {
-        self.kept_bytes += bytes;
+    pub(crate) fn reserve_retained(&mut self, bytes: usize) -> Result<(), ExecError> {
+        self.retained_bytes += bytes;
         self.covered_bytes.set(self.covered_bytes.get().saturating_sub(bytes));
         if self.covered_bytes.get() <= self.used_bytes() { self.cover(self.used_bytes()) } else { Ok(()) }
     }
 
     /// Reserves shared memory for a graph change. A negative size means that it freed memory.
     #[inline]
-    pub(crate) fn keep_changes(&mut self, bytes: isize) -> Result<(), ExecError> {
+    pub(crate) fn reserve_changes(&mut self, bytes: isize) -> Result<(), ExecError> {
         let missing = bytes.saturating_sub_unsigned(self.spare_bytes);
-        self.spare_bytes = missing.min(0).unsigned_abs().min(self.kept_bytes);
-        if missing > 0 { self.keep(missing.unsigned_abs()) } else { Ok(()) }
+        self.spare_bytes = missing.min(0).unsigned_abs().min(self.retained_bytes);
+        if missing > 0 { self.reserve_retained(missing.unsigned_abs()) } else { Ok(()) }
     }
 
     /// Reserves shared memory for a temporary copy, which is exempt from the execution's limit.
@@ -121,7 +121,7 @@ impl<'a> Memory<'a> {
 
     /// Releases the reservation made by [`Memory::ensure_growth`] and returns its size.
     pub(crate) fn release_growth(&self) -> usize {
-        self.share.as_ref().map_or(0, Share::release_growth)
+        self.share.as_ref().map_or(0, BudgetReservation::release_growth)
     }
 
     /// Subtracts `bytes` from the growth counted by [`Memory::ensure_growth`].
@@ -137,13 +137,13 @@ impl<'a> Memory<'a> {
 
     /// Returns an operator's peak memory.
     pub fn operator_peak_bytes(&self, operator: usize) -> usize {
-        self.operators.get(operator).map_or(0, |held| held.peak_bytes)
+        self.operators.get(operator).map_or(0, |usage| usage.peak_bytes)
     }
 
-    fn running(&mut self) -> Option<&mut Held> {
+    fn running(&mut self) -> Option<&mut OperatorMemory> {
         let operator = self.running?;
         if self.operators.len() <= operator {
-            self.operators.resize(operator + 1, Held::default());
+            self.operators.resize(operator + 1, OperatorMemory::default());
         }
         self.operators.get_mut(operator)
     }
@@ -208,9 +208,9 @@ impl<'a> Memory<'a> {
         if self.running.is_some() {
             let used = self.used_bytes();
             let before = std::mem::replace(&mut self.tracked_bytes, used);
-            if let Some(held) = self.running() {
-                held.bytes = (held.bytes + used).saturating_sub(before).min(used);
-                held.peak_bytes = held.peak_bytes.max(held.bytes);
+            if let Some(usage) = self.running() {
+                usage.bytes = (usage.bytes + used).saturating_sub(before).min(used);
+                usage.peak_bytes = usage.peak_bytes.max(usage.bytes);
             }
         }
         self.check()

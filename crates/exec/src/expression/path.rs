@@ -22,7 +22,7 @@ pub(super) fn build(slots: &[usize], row: &[Value], context: &mut Context<'_>) -
         other => node(other)?,
     };
     let mut steps = Vec::with_capacity(slots.len() / 2);
-    let mut here = start;
+    let mut current = start;
     for pair in slots[1..].chunks(2) {
         let [relationship, end] = pair else {
             return Err(ExecError::internal("a path that ends with a relationship"));
@@ -30,16 +30,16 @@ pub(super) fn build(slots: &[usize], row: &[Value], context: &mut Context<'_>) -
         let (relationship, end) = (&row[*relationship], &row[*end]);
         match (relationship, end) {
             (Value::Null, _) | (_, Value::Null) => return Ok(Value::Null),
-            (Value::Relationship(id), _) => here = step(&mut steps, here, *id, context)?,
+            (Value::Relationship(id), _) => current = step(&mut steps, current, *id, context)?,
             (Value::List(ids), _) => {
                 for id in ids.iter() {
                     let Value::Relationship(id) = id else { return Err(invalid_part(id)) };
-                    here = step(&mut steps, here, *id, context)?;
+                    current = step(&mut steps, current, *id, context)?;
                 }
             }
             (other, _) => return Err(invalid_part(other)),
         }
-        if here != node(end)? {
+        if current != node(end)? {
             return Err(ExecError::internal("the parts of a path are not connected"));
         }
     }
@@ -53,7 +53,7 @@ pub(super) fn build(slots: &[usize], row: &[Value], context: &mut Context<'_>) -
 
 fn step(
     steps: &mut Vec<PathStep>,
-    here: NodeId,
+    current: NodeId,
     id: RelationshipId,
     context: &Context<'_>,
 ) -> Result<NodeId, ExecError> {
@@ -62,8 +62,8 @@ fn step(
         .relationship(id)
         .or_else(|| context.statement.deleted_relationships.get(&id).copied());
     let ends = ends.ok_or_else(|| deleted_relationship(id))?;
-    let forward = ends.start == here;
-    if !forward && ends.end != here {
+    let forward = ends.start == current;
+    if !forward && ends.end != current {
         return Err(ExecError::internal("the parts of a path are not connected"));
     }
     let next = if forward { ends.end } else { ends.start };

@@ -15,11 +15,11 @@ use std::sync::Arc;
 
 use regex::bytes::{Regex, RegexBuilder};
 
-use super::pattern_class::{ClassItem, named, shorthand};
+use super::pattern_class::{ClassItem, property_class, shorthand};
 use super::pattern_cost::PatternCost;
-use super::pattern_subject::{Ending, MARKER, TRAILER};
+use super::pattern_subject::{LineEnding, MARKER, TRAILER};
 use crate::limits::{
-    QUICK_OPERAND_LENGTH_MAX, QUICK_REGEX_BYTES_MAX, REGEX_BYTES_MAX, REGEX_TEXT_BYTES_MAX,
+    INLINE_OPERAND_LENGTH_MAX, INLINE_REGEX_BYTES_MAX, REGEX_BYTES_MAX, REGEX_TEXT_BYTES_MAX,
     REGEX_UNICODE_SETS_MAX,
 };
 
@@ -61,9 +61,8 @@ pub(super) fn literal(c: char) -> String {
     if c.is_alphanumeric() { c.to_string() } else { format!("\\x{{{:X}}}", u32::from(c)) }
 }
 
-/// What a pattern is used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Matching {
+pub(crate) enum MatchMode {
     /// Match the whole string.
     Whole,
     /// Search within a string, capturing groups.
@@ -79,8 +78,8 @@ pub(crate) struct CompiledPattern {
 }
 
 /// Compiles a pattern or returns an error message.
-pub(crate) fn compile(java: &str, matching: Matching, ending: Ending) -> Result<CompiledPattern, String> {
-    build(&translate(java, matching, ending)?, REGEX_BYTES_MAX).map_err(|error| error.to_string())
+pub(crate) fn compile(java: &str, mode: MatchMode, ending: LineEnding) -> Result<CompiledPattern, String> {
+    build(&translate(java, mode, ending)?, REGEX_BYTES_MAX).map_err(|error| error.to_string())
 }
 
 /// Estimates the peak memory that [`compile`] needs: a syntax tree, and an automaton for each direction.
@@ -89,29 +88,29 @@ pub(crate) fn compilation_bytes(java: &str) -> usize {
 }
 
 /// Like [`compile`], but returns None if the pattern is invalid or would take more than a few milliseconds.
-pub(crate) fn compile_quickly(java: &str, matching: Matching, ending: Ending) -> Option<CompiledPattern> {
-    if java.len() > QUICK_OPERAND_LENGTH_MAX {
+pub(crate) fn try_compile_inline(java: &str, mode: MatchMode, ending: LineEnding) -> Option<CompiledPattern> {
+    if java.len() > INLINE_OPERAND_LENGTH_MAX {
         return None;
     }
-    let translated = translate(java, matching, ending).ok().filter(|output| output.unicode_sets <= 1)?;
-    build(&translated, QUICK_REGEX_BYTES_MAX).ok()
+    let translated = translate(java, mode, ending).ok().filter(|output| output.unicode_sets <= 1)?;
+    build(&translated, INLINE_REGEX_BYTES_MAX).ok()
 }
 
 fn build(translated: &Translator<'_>, bytes_max: usize) -> Result<CompiledPattern, regex::Error> {
-    let pattern = match translated.matching {
-        Matching::Whole => &format!(r"\A(?:{}){}", translated.out, translated.past_markers(r"\z")),
-        Matching::Search => &translated.out,
+    let pattern = match translated.mode {
+        MatchMode::Whole => &format!(r"\A(?:{}){}", translated.out, translated.past_markers(r"\z")),
+        MatchMode::Search => &translated.out,
     };
     let regex = RegexBuilder::new(pattern).line_terminator(MARKER).size_limit(bytes_max).build()?;
     Ok(CompiledPattern {
         regex: Arc::new(regex),
-        cost: PatternCost::of(pattern)?,
+        cost: PatternCost::estimate(pattern)?,
         unsupported_line_breaks: translated.unsupported_line_breaks,
     })
 }
 
 /// Translates a pattern to `regex` syntax or returns an error message.
-fn translate(java: &str, matching: Matching, ending: Ending) -> Result<Translator<'_>, String> {
+fn translate(java: &str, mode: MatchMode, ending: LineEnding) -> Result<Translator<'_>, String> {
     if java.len() > REGEX_TEXT_BYTES_MAX {
         return Err(format!("it is longer than {REGEX_TEXT_BYTES_MAX} bytes"));
     }
@@ -121,7 +120,7 @@ fn translate(java: &str, matching: Matching, ending: Ending) -> Result<Translato
         depth: 0,
         unicode_sets: 0,
         unsupported_line_breaks: &[],
-        matching,
+        mode,
         ending,
         out: String::new(),
     };
@@ -129,7 +128,7 @@ fn translate(java: &str, matching: Matching, ending: Ending) -> Result<Translato
     let mut outer = Vec::new();
     // Whether a quantifier may follow.
     let mut has_atom = false;
-    while let Some(c) = translator.next_outside() {
+    while let Some(c) = translator.next_significant() {
         has_atom = match c {
             '(' => {
                 let before = translator.flags;
@@ -169,21 +168,21 @@ pub(super) struct Translator<'p> {
     pub flags: Flags,
     /// The number of open character classes.
     pub depth: usize,
-    /// The number of parts so far that take long to compile.
+    /// The number of expensive Unicode sets so far.
     unicode_sets: usize,
-    matching: Matching,
+    mode: MatchMode,
     unsupported_line_breaks: &'static [char],
-    ending: Ending,
+    ending: LineEnding,
     out: String,
 }
 
 impl Translator<'_> {
-    /// Consumes the next character if it is `wanted`, and returns whether it did.
-    pub(super) fn take(&mut self, wanted: char) -> bool {
-        self.rest.next_if_eq(&wanted).is_some()
+    /// Consumes the next character if it is `expected`, and returns whether it did.
+    pub(super) fn take(&mut self, expected: char) -> bool {
+        self.rest.next_if_eq(&expected).is_some()
     }
 
-    /// Counts a part that takes long to compile, and fails if there are too many.
+    /// Counts an expensive Unicode set, and fails if there are too many.
     pub(super) fn count_unicode_set(&mut self) -> Result<(), String> {
         self.unicode_sets += 1;
         if self.unicode_sets > REGEX_UNICODE_SETS_MAX {
@@ -195,7 +194,7 @@ impl Translator<'_> {
     }
 
     /// Returns the next character. With the flag `x`, skips white space and comments.
-    pub(super) fn next_outside(&mut self) -> Option<char> {
+    pub(super) fn next_significant(&mut self) -> Option<char> {
         loop {
             let c = self.rest.next()?;
             if !self.flags.comments || !(c.is_ascii_whitespace() || c == '#') {
@@ -209,7 +208,7 @@ impl Translator<'_> {
 
     /// Reads the part after a `(`. Returns false if it only sets flags, as in `(?i)`, and so opens no group.
     fn open_group(&mut self) -> Result<bool, String> {
-        let captures = self.matching == Matching::Search;
+        let captures = self.mode == MatchMode::Search;
         if !self.take('?') {
             self.out.push_str(if captures { "(" } else { "(?:" });
             return Ok(true);
@@ -254,9 +253,9 @@ impl Translator<'_> {
             while let Some(c) = self.rest.next_if(|c| *c != '}') {
                 bounds.push(c);
             }
-            let (least, max_count) = bounds.split_once(',').unwrap_or((&bounds, ""));
+            let (min, max_count) = bounds.split_once(',').unwrap_or((&bounds, ""));
             let is_number = |text: &str| text.bytes().all(|digit| digit.is_ascii_digit());
-            if !self.take('}') || least.is_empty() || !is_number(least) || !is_number(max_count) {
+            if !self.take('}') || min.is_empty() || !is_number(min) || !is_number(max_count) {
                 return Err("illegal repetition".to_owned());
             }
             self.out.push_str(&format!("{bounds}}}"));
@@ -272,19 +271,19 @@ impl Translator<'_> {
         Ok(())
     }
 
-    /// Translates a part that a quantifier can follow.
+    /// Translates an atom, which a quantifier may follow.
     fn atom(&mut self, c: char) -> Result<(), String> {
         let text = match c {
             '.' if self.flags.dot_all => "(?s:.)".to_owned(),
             '.' if self.flags.unix_lines => r"[^\n]".to_owned(),
             '.' => format!("[^{LINE_ENDS}]"),
-            '$' if self.flags.unix_lines && self.ending == Ending::Marked => self.end_anchor()?,
+            '$' if self.flags.unix_lines && self.ending == LineEnding::Marked => self.end_anchor()?,
             '^' | '$' if self.flags.multi_line => self.line_anchor(c).to_owned(),
             '^' => r"\A".to_owned(),
             '$' => self.end_anchor()?,
             '[' => self.class()?,
             '\\' => return self.escape(),
-            c => self.folded(&literal(c), c),
+            c => self.fold_case(&literal(c), c),
         };
         self.push_atom(&text);
         Ok(())
@@ -295,7 +294,7 @@ impl Translator<'_> {
     }
 
     fn past_markers(&self, atom: &str) -> String {
-        if self.ending == Ending::Marked {
+        if self.ending == LineEnding::Marked {
             format!(r"(?:(?-u:[\x{MARKER:X}\x{TRAILER:X}])??{atom})")
         } else {
             atom.to_owned()
@@ -309,25 +308,25 @@ impl Translator<'_> {
         self.unsupported_line_breaks = &UNSUPPORTED[..count];
         match (anchor, self.ending) {
             ('$', _) => "(?:(?mR:$)|(?m:$))",
-            (_, Ending::Ordinary) => "(?mR:^)",
-            (_, Ending::Empty) => "[a&&b]",
+            (_, LineEnding::Ordinary) => "(?mR:^)",
+            (_, LineEnding::Empty) => "[a&&b]",
             // Before a word, another character or the marker: anywhere but before the trailer.
-            (_, Ending::Marked) => r"(?:(?mR:^)(?:\b{start}|\b{end-half}|(?m:$)))",
+            (_, LineEnding::Marked) => r"(?:(?mR:^)(?:\b{start}|\b{end-half}|(?m:$)))",
         }
     }
 
     /// Translates `$` and `\Z`.
     fn end_anchor(&self) -> Result<String, String> {
-        if self.ending == Ending::Marked && self.flags.unix_lines {
+        if self.ending == LineEnding::Marked && self.flags.unix_lines {
             return Err(
                 r"under `(?d)`, `$` is not supported before a final line break: use `\n?\z`".to_owned()
             );
         }
-        Ok(if self.ending == Ending::Marked { "(?m:$)" } else { r"\z" }.to_owned())
+        Ok(if self.ending == LineEnding::Marked { "(?m:$)" } else { r"\z" }.to_owned())
     }
 
     /// Translates a character, applying case folding if enabled.
-    fn folded(&self, text: &str, c: char) -> String {
+    fn fold_case(&self, text: &str, c: char) -> String {
         match self.flags {
             Flags { ignore_case: true, unicode_case: true, .. } => format!("(?i:{text})"),
             Flags { ignore_case: true, .. } if c.is_ascii_alphabetic() => {
@@ -342,7 +341,7 @@ impl Translator<'_> {
         let c = *self.rest.peek().ok_or("trailing backslash")?;
         let text = match c {
             // `\B` never matches next to a byte that is not UTF-8.
-            'B' if self.ending == Ending::Marked => r"(?:\B|(?m:$)\b{start-half}|\z)".to_owned(),
+            'B' if self.ending == LineEnding::Marked => r"(?:\B|(?m:$)\b{start-half}|\z)".to_owned(),
             'b' | 'B' => format!("\\{c}"),
             'A' | 'G' => r"\A".to_owned(),
             'z' => r"\z".to_owned(),
@@ -355,7 +354,7 @@ impl Translator<'_> {
             '1'..='9' | 'k' => return Err("back-references are not supported".to_owned()),
             _ => {
                 let text = match self.escaped_item()? {
-                    ClassItem::Character(c) => self.folded(&literal(c), c),
+                    ClassItem::Character(c) => self.fold_case(&literal(c), c),
                     ClassItem::Set(set) => format!("[{set}]"),
                 };
                 self.push_atom(&text);
@@ -373,7 +372,7 @@ impl Translator<'_> {
             if c == '\\' && self.take('E') {
                 break;
             }
-            let text = self.folded(&literal(c), c);
+            let text = self.fold_case(&literal(c), c);
             self.push_atom(&text);
         }
         Ok(())
@@ -404,7 +403,7 @@ impl Translator<'_> {
             'p' | 'P' => {
                 self.count_unicode_set()?;
                 let name = self.property_name()?;
-                return named(&name, c == 'P', self.flags).map(ClassItem::Set);
+                return property_class(&name, c == 'P', self.flags).map(ClassItem::Set);
             }
             c if c.is_ascii_alphabetic() => {
                 if self.flags.unicode_classes {
@@ -441,14 +440,14 @@ impl Translator<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Ending, Matching, Translator, compile};
+    use super::{LineEnding, MatchMode, Translator, compile};
 
     fn translate(java: &str) -> Result<Translator<'_>, String> {
-        super::translate(java, Matching::Whole, Ending::Ordinary)
+        super::translate(java, MatchMode::Whole, LineEnding::Ordinary)
     }
 
     fn matches(text: &str, java: &str) -> Result<bool, String> {
-        Ok(compile(java, Matching::Whole, Ending::Ordinary)?.regex.is_match(text.as_bytes()))
+        Ok(compile(java, MatchMode::Whole, LineEnding::Ordinary)?.regex.is_match(text.as_bytes()))
     }
 
     /// Expected results are from Neo4j 5.26.
@@ -497,8 +496,8 @@ mod tests {
             ("B", "(?iu)[a[b]]", true),
             ("?", "(?iu)[a[b]]", false),
         ];
-        for (text, java, wanted) in table {
-            assert_eq!(matches(text, java), Ok(wanted), "{text:?} =~ {java}");
+        for (text, java, expected) in table {
+            assert_eq!(matches(text, java), Ok(expected), "{text:?} =~ {java}");
         }
     }
 

@@ -31,7 +31,7 @@ impl Translator<'_> {
         let mut class = if self.take('^') { "[^".to_owned() } else { "[".to_owned() };
         let mut is_first = true;
         loop {
-            let c = self.next_outside().ok_or(unclosed)?;
+            let c = self.next_significant().ok_or(unclosed)?;
             match c {
                 ']' if !is_first => break,
                 '[' => class.push_str(&self.class()?),
@@ -62,8 +62,8 @@ impl Translator<'_> {
             ClassItem::Set(set) => return Ok(set),
             ClassItem::Character(first) => first,
         };
-        let mut ahead = self.rest.clone();
-        let is_range = ahead.next() == Some('-') && !matches!(ahead.next(), None | Some(']' | '['));
+        let mut lookahead = self.rest.clone();
+        let is_range = lookahead.next() == Some('-') && !matches!(lookahead.next(), None | Some(']' | '['));
         if !is_range {
             return Ok(self.range(first, first));
         }
@@ -117,7 +117,7 @@ fn nested_class(members: &str, is_negated: bool) -> String {
 }
 
 /// Returns the class for `\p{name}`, or for `\P{name}` if `is_negated`.
-pub(super) fn named(name: &str, is_negated: bool, flags: Flags) -> Result<String, String> {
+pub(super) fn property_class(name: &str, is_negated: bool, flags: Flags) -> Result<String, String> {
     if !flags.unicode_classes
         && let Some(members) = posix(name, flags.ignore_case)
     {

@@ -20,7 +20,7 @@ pub(crate) struct PatternCost {
 
 impl PatternCost {
     /// `pattern` must have been compiled, which bounds its depth and its size.
-    pub(super) fn of(pattern: &str) -> Result<Self, regex::Error> {
+    pub(super) fn estimate(pattern: &str) -> Result<Self, regex::Error> {
         let parsed = ParserBuilder::new().utf8(false).build().parse(pattern);
         let tree = parsed.map_err(|error| regex::Error::Syntax(error.to_string()))?;
         let groups = tree.properties().explicit_captures_len();

@@ -21,7 +21,7 @@ pub(super) const TRAILER: u8 = 0xFE;
 
 /// How a subject ends, if that can matter to the pattern. Each kind needs its own translation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Ending {
+pub(crate) enum LineEnding {
     Ordinary,
     Empty,
     /// The final line break is between a [`MARKER`] and a [`TRAILER`].
@@ -32,7 +32,7 @@ pub(crate) struct Subject<'t> {
     pub(crate) text: &'t str,
     /// The text, with the marker if there is one.
     pub(crate) bytes: Cow<'t, [u8]>,
-    pub(crate) ending: Ending,
+    pub(crate) ending: LineEnding,
     marker_offset: Option<usize>,
 }
 
@@ -49,10 +49,10 @@ impl<'t> Subject<'t> {
         let (ending, bytes) = match marker_offset {
             Some(at) => {
                 memory.ensure_shared(bytes.len())?;
-                (Ending::Marked, [&bytes[..at], &[MARKER], &bytes[at..], &[TRAILER]].concat().into())
+                (LineEnding::Marked, [&bytes[..at], &[MARKER], &bytes[at..], &[TRAILER]].concat().into())
             }
-            None if text.is_empty() && may_have_line_start() => (Ending::Empty, bytes.into()),
-            None => (Ending::Ordinary, bytes.into()),
+            None if text.is_empty() && may_have_line_start() => (LineEnding::Empty, bytes.into()),
+            None => (LineEnding::Ordinary, bytes.into()),
         };
         Ok(Self { text, bytes, ending, marker_offset })
     }

@@ -28,52 +28,65 @@ const WAIT_MAX: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// One statement's reservation, released on drop.
-pub struct Share<'a> {
+pub struct BudgetReservation<'a> {
     memory: &'a dyn SharedMemory,
     wait_limits: WaitLimits,
     /// Whether the statement can restart on a thread that may block.
-    may_move: bool,
-    taken: Cell<usize>,
+    can_offload: bool,
+    reserved: Cell<usize>,
     /// An estimate of what the statement has added to the graph.
     growth: Cell<usize>,
     /// Further growth allowed before the next check.
     growth_allowed: Cell<usize>,
     /// Memory reserved for that growth, so concurrent statements cannot overcommit.
-    growth_taken: Cell<usize>,
-    /// Tells other waiters that this memory is about to be freed.
+    growth_reserved: Cell<usize>,
+    /// Signals to other waiters that this memory is about to be freed.
     timed_out: Cell<Option<MemoryWaiter>>,
 }
 
-impl<'a> Share<'a> {
-    pub(crate) fn new(memory: &'a dyn SharedMemory, wait_limits: WaitLimits, may_move: bool) -> Self {
-        let (taken, growth, growth_allowed, growth_taken, timed_out) = Default::default();
-        Self { memory, wait_limits, may_move, taken, growth, growth_allowed, growth_taken, timed_out }
+impl<'a> BudgetReservation<'a> {
+    pub(crate) fn new(memory: &'a dyn SharedMemory, wait_limits: WaitLimits, can_offload: bool) -> Self {
+        let (reserved, growth, growth_allowed, growth_reserved, timed_out) = Default::default();
+        Self {
+            memory,
+            wait_limits,
+            can_offload,
+            reserved,
+            growth,
+            growth_allowed,
+            growth_reserved,
+            timed_out,
+        }
     }
 
     /// Grows the reservation to cover `bytes`, less the free allowance. Returns the usage now covered.
     pub(crate) fn cover(&self, bytes: usize) -> Result<usize, ExecError> {
-        let taken = self.taken.get();
-        let missing = bytes.saturating_sub(UNTRACKED_BYTES + taken).next_multiple_of(STEP_BYTES);
+        let reserved = self.reserved.get();
+        let missing = bytes.saturating_sub(UNTRACKED_BYTES + reserved).next_multiple_of(STEP_BYTES);
         if !self.memory.take(missing) {
             self.wait_for(missing)?;
         }
-        self.taken.set(taken + missing);
-        Ok(UNTRACKED_BYTES + taken + missing)
+        self.reserved.set(reserved + missing);
+        Ok(UNTRACKED_BYTES + reserved + missing)
     }
 
     fn wait_for(&self, bytes: usize) -> Result<(), ExecError> {
         if !self.wait_limits.may_wait {
-            return Err(if self.may_move { ExecError::budget_spent() } else { self.memory.rejection() });
+            return Err(if self.can_offload {
+                ExecError::budget_exceeded()
+            } else {
+                self.memory.rejection()
+            });
         }
         self.timed_out.set(None);
-        let (waiters, began) = (self.memory.waiters(), Instant::now());
-        let mut waiter = waiters.join(self.taken.get());
-        let mut until = began + TIMEOUT / waiters.count() as u32;
+        let (waiters, started) = (self.memory.waiters(), Instant::now());
+        let mut waiter = waiters.join(self.reserved.get());
+        let mut until = started + TIMEOUT / waiters.count() as u32;
         loop {
             self.wait_limits.wait(POLL_INTERVAL)?;
             let now = Instant::now();
-            if waiter.should_outlast_others() {
-                until = (now + TIMEOUT).min(began + WAIT_MAX);
+            if waiter.should_keep_waiting() {
+                until = (now + TIMEOUT).min(started + WAIT_MAX);
             }
             if self.memory.take(bytes) {
                 return Ok(());
@@ -92,7 +105,7 @@ impl<'a> Share<'a> {
         let growth = self.growth.get() + bytes;
         let counted = bytes + index_bytes;
         let allowed = match self.growth_allowed.get().checked_sub(counted) {
-            Some(left @ 1..) => left,
+            Some(remaining @ 1..) => remaining,
             _ => {
                 let step = (2 * growth).clamp(UNTRACKED_BYTES, GROWTH_STEP_BYTES);
                 let next = index_bytes.max(step - UNTRACKED_BYTES);
@@ -101,11 +114,11 @@ impl<'a> Share<'a> {
                     statement_bytes: growth + next,
                     next_bytes: counted,
                 })?;
-                if next > self.growth_taken.get().max(UNTRACKED_BYTES) {
-                    if !self.memory.take(next - self.growth_taken.get()) {
+                if next > self.growth_reserved.get().max(UNTRACKED_BYTES) {
+                    if !self.memory.take(next - self.growth_reserved.get()) {
                         return Err(self.memory.rejection());
                     }
-                    self.growth_taken.set(next);
+                    self.growth_reserved.set(next);
                 }
                 step / 2
             }
@@ -120,7 +133,7 @@ impl<'a> Share<'a> {
     }
 
     pub(crate) fn release_growth(&self) -> usize {
-        let bytes = self.growth_taken.take();
+        let bytes = self.growth_reserved.take();
         self.growth_allowed.set(0);
         self.memory.release(bytes);
         bytes
@@ -131,11 +144,11 @@ impl<'a> Share<'a> {
     }
 }
 
-impl Drop for Share<'_> {
+impl Drop for BudgetReservation<'_> {
     fn drop(&mut self) {
-        let taken = self.taken.get() + self.growth_taken.get();
-        if taken > 0 {
-            self.memory.release(taken);
+        let reserved = self.reserved.get() + self.growth_reserved.get();
+        if reserved > 0 {
+            self.memory.release(reserved);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What a statement has done and read so far: effects, counters and the read set.
+//! A statement's accumulated effects, counters and read set.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,12 +40,12 @@ pub struct Statement<'a> {
     /// Relationships removed because an endpoint was deleted. The statement must delete them explicitly
     /// before it ends.
     pub(crate) dangling: BTreeMap<RelationshipId, Dangling>,
-    /// The nodes that the statement changed. Only recorded if the graph has constraints on single entities,
-    /// for example that a property exists. These are checked when the statement ends.
+    /// Changed nodes, to be checked at the end of the statement. Only recorded if the graph has existence or
+    /// type constraints.
     pub touched_nodes: BTreeSet<NodeId>,
     /// The same for relationships.
     pub touched_relationships: BTreeSet<RelationshipId>,
-    /// The number of virtual relationships that the statement has made.
+    /// The number of virtual relationships created so far.
     pub virtual_relationships: u64,
     /// Whether the plan may change the graph.
     pub(crate) writes: bool,
@@ -55,11 +55,11 @@ pub struct Statement<'a> {
     pub hits: u64,
     /// Steps since the clock and the cancel flag were last checked.
     pub(crate) steps: usize,
-    /// The measurements of each operator, by its number. They include those of its children.
+    /// Measurements by operator number, inclusive of children.
     pub profile: Vec<ProfileEntry>,
     /// Peak number of concurrent helper threads.
     pub(crate) helpers: usize,
-    /// How much sorts and groupings have written to disk.
+    /// Bytes spilled to disk by sorts and aggregations.
     pub(crate) spilled_bytes: u64,
     /// The plan is meant for the column runtime, and runs row by row only to record its reads.
     pub(crate) waits_for_columns: bool,
@@ -71,9 +71,8 @@ impl Statement<'_> {
     }
 }
 
-/// A relationship whose end node was deleted first. It was removed from the graph together with that
-/// node, so that later clauses do not find it. The statement fails at its end unless it has deleted
-/// the relationship as well.
+/// A relationship removed along with a deleted endpoint, so that later clauses do not match it. The statement
+/// fails at the end unless it also deletes the relationship explicitly.
 pub(crate) struct Dangling {
     pub ends: RelationshipEnds,
     /// The deleted end node.
@@ -117,10 +116,10 @@ impl Context<'_> {
     fn pause(&mut self) -> Result<(), ExecError> {
         self.statement.steps = 0;
         if let Some(bytes @ 1..) = self.with_recorder(ReadRecorder::take_growth_bytes) {
-            self.memory.keep(bytes)?;
+            self.memory.reserve_retained(bytes)?;
         }
         // This error tells `crate::execution::runner` to switch runtimes.
-        if self.statement.can_switch_to_columns() { Err(ExecError::budget_spent()) } else { self.check() }
+        if self.statement.can_switch_to_columns() { Err(ExecError::budget_exceeded()) } else { self.check() }
     }
 
     /// Counts a store access and records the read.
@@ -144,7 +143,7 @@ impl Context<'_> {
     }
 
     /// Runs `work`, and records all of its reads as [`Context::require`] does.
-    pub(crate) fn requiring<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+    pub(crate) fn with_required_reads<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
         let outer = self.with_recorder(|recorder| std::mem::replace(&mut recorder.is_for_write, true));
         let result = work(self);
         self.with_recorder(|recorder| recorder.is_for_write = outer == Some(true));
@@ -179,7 +178,7 @@ impl Context<'_> {
                     .iter()
                     .try_for_each(|(_, item)| self.depend_on_entities(item, read))?;
             }
-            other => Entity::of(other).into_iter().for_each(record),
+            other => Entity::from_value(other).into_iter().for_each(record),
         }
         Ok(())
     }
@@ -191,7 +190,7 @@ impl Context<'_> {
     }
 }
 
-/// What PROFILE measures for one operator. Hits and time include those of its children.
+/// One operator's PROFILE measurements. Hits and time include its children.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ProfileEntry {
     pub rows: u64,

@@ -31,12 +31,12 @@ pub struct TokenCache {
 }
 
 /// This many names are searched linearly, which is faster for an ordinary plan.
-const LISTED_MAX: usize = 32;
+const LINEAR_SEARCH_MAX: usize = 32;
 
 #[derive(Clone, Debug)]
 struct PlanNames<T> {
     ids: Vec<(Arc<str>, Option<T>)>,
-    /// The positions of the names after the first `LISTED_MAX`.
+    /// The positions of the names after the first `LINEAR_SEARCH_MAX`.
     positions: BTreeMap<Arc<str>, usize>,
 }
 
@@ -48,9 +48,9 @@ impl<T> Default for PlanNames<T> {
 
 /// Returns the position of a name in a table, and adds the name if it is new.
 fn intern<T>(PlanNames { ids, positions }: &mut PlanNames<T>, name: &Arc<str>) -> u32 {
-    let at = match ids.iter().take(LISTED_MAX).position(|(known, _)| known == name) {
+    let at = match ids.iter().take(LINEAR_SEARCH_MAX).position(|(existing, _)| existing == name) {
         Some(at) => at,
-        None if ids.len() < LISTED_MAX => ids.len(),
+        None if ids.len() < LINEAR_SEARCH_MAX => ids.len(),
         None => *positions.entry(name.clone()).or_insert(ids.len()),
     };
     if at == ids.len() {

@@ -45,7 +45,7 @@ impl MemoryWaiters {
 
 impl MemoryWaiter {
     /// Returns whether it should keep waiting, because the others are about to free their memory.
-    pub(crate) fn should_outlast_others(&self) -> bool {
+    pub(crate) fn should_keep_waiting(&self) -> bool {
         let table = self.table.lock();
         let mut ranks = table.ranks.iter().rev();
         ranks.next() == Some(&self.rank) && ranks.any(|other| other.held_bytes > 0)
@@ -73,10 +73,10 @@ mod tests {
     fn the_largest_waiter_stays_until_the_others_have_freed_their_memory() {
         let waiters = MemoryWaiters::default();
         let [mut large, medium, empty] = [30, 20, 0].map(|held_bytes| waiters.join(held_bytes));
-        assert_eq!([&large, &medium, &empty].map(MemoryWaiter::should_outlast_others), [true, false, false]);
+        assert_eq!([&large, &medium, &empty].map(MemoryWaiter::should_keep_waiting), [true, false, false]);
         large.time_out();
-        assert!(medium.should_outlast_others());
+        assert!(medium.should_keep_waiting());
         drop(large);
-        assert!(!medium.should_outlast_others(), "nothing is left to wait for");
+        assert!(!medium.should_keep_waiting(), "nothing is left to wait for");
     }
 }

@@ -67,7 +67,7 @@ pub struct ClockAndSeed {
 pub struct Limits {
     pub memory_bytes_max: usize,
     pub deadline: Option<Instant>,
-    /// When set, `Execution::next` returns an error of kind `BudgetSpent` at the first check after this
+    /// When set, `Execution::next` returns an error of kind `BudgetExceeded` at the first check after this
     /// deadline, and wherever the statement would have to wait.
     pub budget: Option<Instant>,
 }
@@ -77,7 +77,7 @@ pub struct Limits {
 #[derive(Clone, Debug)]
 pub struct WaitLimits {
     /// Whether it may wait at all. If false, an operation that would wait fails with an
-    /// error of kind `BudgetSpent`.
+    /// error of kind `BudgetExceeded`.
     pub may_wait: bool,
     /// The deadline of the statement.
     pub until: Option<Instant>,
@@ -91,18 +91,18 @@ impl WaitLimits {
     /// Blocks the thread for `time`.
     ///
     /// # Errors
-    /// The statement was cancelled or has reached its deadline, or it may not wait here (kind `BudgetSpent`).
+    /// The statement was cancelled or has reached its deadline, or it may not wait here (kind `BudgetExceeded`).
     pub fn wait(&self, time: Duration) -> Result<(), ExecError> {
         self.check()?;
         if !self.may_wait {
-            return if time.is_zero() { Ok(()) } else { Err(ExecError::budget_spent()) };
+            return if time.is_zero() { Ok(()) } else { Err(ExecError::budget_exceeded()) };
         }
         let Some(end) = Instant::now().checked_add(time) else { return Err(ExecError::timed_out()) };
         loop {
             self.check()?;
             match end.saturating_duration_since(Instant::now()) {
-                left if left.is_zero() => return Ok(()),
-                left => std::thread::sleep(left.min(CANCEL_POLL_INTERVAL)),
+                remaining if remaining.is_zero() => return Ok(()),
+                remaining => std::thread::sleep(remaining.min(CANCEL_POLL_INTERVAL)),
             }
         }
     }
@@ -161,8 +161,8 @@ impl Counters {
 }
 
 impl std::ops::AddAssign for Counters {
-    fn add_assign(&mut self, mut more: Self) {
-        self.by_name().into_iter().zip(more.by_name()).for_each(|((_, sum), (_, more))| *sum += *more);
+    fn add_assign(&mut self, mut other: Self) {
+        self.by_name().into_iter().zip(other.by_name()).for_each(|((_, sum), (_, other))| *sum += *other);
     }
 }
 

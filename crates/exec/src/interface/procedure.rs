@@ -66,7 +66,8 @@ pub struct Declaration {
     pub commits: bool,
     /// Whether it builds a graph projection. A call that is relayed to the leader then reads the caller's snapshot.
     pub projects_graph: bool,
-    /// Whether only the plans of commands and built-in procedures can call it. CALL and SHOW PROCEDURES do not know it.
+    /// Whether only the plans of commands and built-in procedures can call it. It is hidden from CALL and
+    /// SHOW PROCEDURES.
     pub is_internal: bool,
     /// Whether it is a built-in query, whose nested procedure and function calls need no `execute` privilege.
     pub is_built_in_query: bool,
@@ -81,7 +82,7 @@ pub trait Procedure: Send + Sync {
     /// Begins a call. There is one value for each declared argument, and it is null or has the declared type.
     ///
     /// # Errors
-    /// Any error fails the statement. On `BudgetSpent`, the statement restarts on a thread that may block.
+    /// Any error fails the statement. On `BudgetExceeded`, the statement restarts on a thread that may block.
     fn open(
         &self,
         arguments: &[Value],
@@ -177,7 +178,7 @@ pub trait ProcedureContext {
     fn add_labels(&mut self, node: NodeId, labels: &[Arc<str>]) -> Result<(), ExecError>;
 
     /// Adds to the metadata that the history records for the transaction.
-    fn add_metadata(&mut self, more: &Map);
+    fn add_metadata(&mut self, extra: &Map);
 
     /// Calls a Cypher function by its lowercase name.
     fn call_function(&mut self, name: &str, arguments: &[Value]) -> Result<Value, ExecError>;

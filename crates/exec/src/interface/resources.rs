@@ -33,7 +33,7 @@ pub struct Resources {
 
     /// Set only for composite databases.
     pub constituents: Option<Arc<dyn Constituents>>,
-    /// None unless the statement calls a procedure that commits transactions of its own.
+    /// None unless the statement calls a procedure that commits its own transactions.
     pub transactions: Option<Arc<dyn InnerTransactions>>,
 }
 
@@ -48,7 +48,7 @@ pub trait FileSource: Send + Sync {
     /// With `downloads`, a URL is fetched only once, and later calls return the same bytes without waiting.
     ///
     /// # Errors
-    /// Access is denied or the file is unreadable. `BudgetSpent` means that the statement must not block
+    /// Access is denied or the file is unreadable. `BudgetExceeded` means that the statement must not block
     /// here.
     fn open(
         &self,
@@ -61,7 +61,7 @@ pub trait FileSource: Send + Sync {
 /// Compiles the queries that procedures run.
 pub trait QueryCompiler: Send + Sync {
     /// # Errors
-    /// The query is invalid; the message names `procedure` as its source. `BudgetSpent` means that its plan
+    /// The query is invalid; the message names `procedure` as its source. `BudgetExceeded` means that its plan
     /// is not cached, and that the statement must not block here.
     fn compile(
         &self,
@@ -85,7 +85,7 @@ pub trait Constituents: Send + Sync {
     /// Starts a statement on one graph without waiting for its rows.
     ///
     /// # Errors
-    /// There is no such graph. `BudgetSpent` means that the statement must not block here.
+    /// There is no such graph. `BudgetExceeded` means that the statement must not block here.
     fn run(&self, query: GraphQuery, wait_limits: &WaitLimits) -> Result<Box<dyn GraphRows>, ExecError>;
 }
 
@@ -155,9 +155,14 @@ pub trait GraphRows: Send {
 pub trait SpareCores: Sync {
     fn free(&self) -> usize;
 
-    /// Runs `own` on this thread and `help` on up to `helpers` idle cores, passing each its index. Waits for
+    /// Runs `main_task` on this thread and `helper_task` on up to `helpers` idle cores, passing each its index. Waits for
     /// all of them and returns each helper's run time.
-    fn share(&self, helpers: usize, help: &(dyn Fn(usize) + Sync), own: &mut dyn FnMut()) -> Vec<Duration>;
+    fn share(
+        &self,
+        helpers: usize,
+        helper_task: &(dyn Fn(usize) + Sync),
+        main_task: &mut dyn FnMut(),
+    ) -> Vec<Duration>;
 }
 
 /// Enforces a session's CPU and thread quotas.
@@ -197,7 +202,7 @@ pub struct Growth<'g> {
     pub graph: &'g Graph,
     /// The statement's growth so far, plus its allowance until the next check.
     pub statement_bytes: usize,
-    /// What its next change adds.
+    /// The size of its next change.
     pub next_bytes: usize,
 }
 
@@ -217,7 +222,7 @@ impl Reservation {
 
 impl BuildReservation for Reservation {
     fn resize(&mut self, bytes: usize) {
-        self.memory.overdraw(bytes);
+        self.memory.force_reserve(bytes);
         self.memory.release(std::mem::replace(&mut self.bytes, bytes));
     }
 }
@@ -232,8 +237,8 @@ impl Drop for Reservation {
 pub trait SharedMemory: Send + Sync {
     /// Reserves `bytes`. Returns false and reserves nothing if they are not available.
     fn take(&self, bytes: usize) -> bool;
-    /// Takes `bytes` even if that exceeds the limit.
-    fn overdraw(&self, bytes: usize);
+    /// Reserves `bytes` even if that exceeds the limit.
+    fn force_reserve(&self, bytes: usize);
     fn release(&self, bytes: usize);
     /// # Errors
     /// The graph may not grow by that much.

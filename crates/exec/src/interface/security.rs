@@ -45,26 +45,26 @@ pub struct SecurityContext {
     pub user_id: Option<Arc<str>>,
     /// None if the rights cannot be revoked.
     pub authorization: Option<Arc<dyn Authorization>>,
-    /// What the user may do. None means everything.
+    /// The user's privileges. None means unrestricted.
     pub rights: Option<Arc<Rights>>,
     /// The identity from the token, for token logins.
     pub external: Option<Arc<ExternalUser>>,
-    /// Whether the user may do nothing but choose a new password.
+    /// Whether the user is restricted to changing the password.
     pub must_change_password: bool,
     /// Whether the database is `system`, whose graph only administration commands may use. `rights` then hide all of it.
     pub is_on_system: bool,
-    /// Whether an earlier statement of the same read transaction has run with rights that hid a part of the graph.
+    /// Whether an earlier statement in this read transaction saw a filtered graph.
     pub was_restricted: bool,
-    /// Whether the statements of the read transaction, up to this one, have had more than one read scope.
+    /// Whether the read scope changed during this read transaction.
     pub has_scope_changed: bool,
 }
 
 impl SecurityContext {
-    /// Returns a graph as the user may see it. Everything that a statement reads or returns comes from here.
-    pub fn sees<'a>(&self, view: &'a View) -> Cow<'a, View> {
+    /// Returns the graph filtered by the user's privileges. All of a statement's reads use it.
+    pub fn visible_view<'a>(&self, view: &'a View) -> Cow<'a, View> {
         match &self.rights {
             // Avoid cloning the view, because its reference count would be contended.
-            Some(rights) if !rights.show_all_of(view) => Cow::Owned(view.restricted_to(rights)),
+            Some(rights) if !rights.can_read_all(view) => Cow::Owned(view.restricted_to(rights)),
             _ => Cow::Borrowed(view),
         }
     }
@@ -80,8 +80,8 @@ impl SecurityContext {
     }
 
     /// Returns whether the user may see all of a graph.
-    pub fn sees_all_of(&self, graph: &Graph) -> bool {
-        self.rights.as_ref().is_none_or(|rights| rights.show_all_of(graph))
+    pub fn can_read_all(&self, graph: &Graph) -> bool {
+        self.rights.as_ref().is_none_or(|rights| rights.can_read_all(graph))
     }
 
     /// Returns the scope to store with a result that outlives its statement, for comparison on reuse.
@@ -94,7 +94,7 @@ impl SecurityContext {
         self.rights.as_deref().map_or(ReadScope::Everything, ReadScope::exact)
     }
 
-    /// Checks that the user still has these rights.
+    /// Checks that the user still has these privileges.
     ///
     /// # Errors
     /// See [`Authorization::check`].
@@ -128,16 +128,17 @@ impl SecurityContext {
             .iter()
             .flat_map(|batched| batched.inner.as_deref().into_iter().chain([&*batched.outer]));
         let all = parts.chain([plan]).flat_map(Plan::requirements);
-        all.filter(|requirement| !is_waived(requirement)).try_for_each(|requirement| self.demand(requirement))
+        all.filter(|requirement| !is_waived(requirement))
+            .try_for_each(|requirement| self.require(requirement))
     }
 
-    /// Checks that the user may do something.
+    /// Checks for a required privilege.
     ///
     /// # Errors
     /// A privilege is missing. The message names it.
-    pub fn demand(&self, requirement: &Requirement) -> Result<(), ExecError> {
+    pub fn require(&self, requirement: &Requirement) -> Result<(), ExecError> {
         match &self.rights {
-            Some(rights) if !rights.allow(requirement) => {
+            Some(rights) if !rights.allows(requirement) => {
                 let (action, name) = (requirement.action.to_string(), &requirement.name);
                 let what =
                     if name.is_empty() { format!("`{action}`") } else { format!("`{action}` on `{name}`") };
@@ -153,14 +154,14 @@ impl SecurityContext {
         }
     }
 
-    /// Like [`Self::demand`], but either privilege suffices unless one of them is denied.
-    pub fn demand_either(&self, both: [&Requirement; 2]) -> Result<(), ExecError> {
+    /// Like [`Self::require`], but either privilege suffices unless one of them is denied.
+    pub fn require_either(&self, both: [&Requirement; 2]) -> Result<(), ExecError> {
         let denied = both
             .into_iter()
             .find(|required| self.rights.as_ref().is_some_and(|rights| rights.deny(required)));
         denied.map_or_else(
-            || self.demand(both[0]).or_else(|_| self.demand(both[1])),
-            |required| self.demand(required),
+            || self.require(both[0]).or_else(|_| self.require(both[1])),
+            |required| self.require(required),
         )
     }
 }

@@ -1,7 +1,7 @@
 //! Caches the results of a statement's blocking operations across restarts.
 //!
 //! A statement must not block the writer or a connection thread. Trying to do so aborts the run with
-//! `BudgetSpent`, and the statement restarts on the pool. A retry after a conflict reuses the same downloads
+//! `BudgetExceeded`, and the statement restarts on the pool. A retry after a conflict reuses the same downloads
 //! and plans.
 
 use std::collections::BTreeMap;
@@ -28,12 +28,12 @@ pub type Downloads = Mutex<BTreeMap<String, Arc<File>>>;
 /// A query with the names and the types of its parameters, on which its plan depends too.
 type PlanKey = (Arc<str>, Vec<(Arc<str>, &'static str)>);
 
-/// What all runs of one statement have waited for.
+/// The results of blocking operations, shared by all runs of a statement.
 #[derive(Default)]
 pub struct CompletedWaits {
     /// Total sleep requested by the current run.
     requested_ms: AtomicU64,
-    /// The time that the statement has slept in all its runs.
+    /// Total sleep across all runs.
     slept_ms: AtomicU64,
     pub(crate) downloads: Downloads,
     plans: Mutex<BTreeMap<PlanKey, CompiledText>>,
@@ -50,11 +50,11 @@ impl CompletedWaits {
         self.requested_ms.store(0, Ordering::Relaxed);
     }
 
-    /// Returns the time that the last run still has to sleep, or None if it ended for another reason.
-    pub fn sleep_left(&self) -> Option<Duration> {
-        let left =
+    /// Returns the last run's outstanding sleep, or None if it ended for another reason.
+    pub fn remaining_sleep(&self) -> Option<Duration> {
+        let remaining =
             self.requested_ms.load(Ordering::Relaxed).saturating_sub(self.slept_ms.load(Ordering::Relaxed));
-        (left > 0).then(|| Duration::from_millis(left))
+        (remaining > 0).then(|| Duration::from_millis(remaining))
     }
 
     /// Returns the sleep of earlier runs that this run will skip. Its clocks are behind by as much until then.
@@ -72,9 +72,9 @@ impl CompletedWaits {
     /// Sleeps for the part of `time` that earlier runs have not slept already.
     pub(crate) fn sleep(&self, time: Duration, wait_limits: &WaitLimits) -> Result<(), ExecError> {
         self.requested_ms.fetch_add(time.as_millis() as u64, Ordering::Relaxed);
-        let Some(left) = self.sleep_left() else { return Ok(()) };
-        wait_limits.wait(left)?;
-        self.add_sleep(left);
+        let Some(remaining) = self.remaining_sleep() else { return Ok(()) };
+        wait_limits.wait(remaining)?;
+        self.add_sleep(remaining);
         Ok(())
     }
 
@@ -87,8 +87,8 @@ impl CompletedWaits {
     ) -> Result<CompiledText, ExecError> {
         let types = parameters.iter().map(|(name, value)| (Arc::clone(name), value.type_name()));
         let key = (Arc::clone(text), types.collect());
-        let kept = self.plans.lock().get(&key).cloned();
-        let mut compiled = kept.map_or_else(compile, Ok)?;
+        let cached = self.plans.lock().get(&key).cloned();
+        let mut compiled = cached.map_or_else(compile, Ok)?;
         // The values may be large, and are not kept.
         compiled.parameters.named = Arc::default();
         let mut plans = self.plans.lock();

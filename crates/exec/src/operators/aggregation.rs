@@ -96,8 +96,8 @@ impl Aggregation {
         context: &mut Context<'_>,
     ) -> Result<(), ExecError> {
         for (aggregate, accumulator) in self.aggregates.iter().zip(group) {
-            let (own, rest) = arguments.split_at(aggregate.arguments.len());
-            accumulator.add(own, context)?;
+            let (current, rest) = arguments.split_at(aggregate.arguments.len());
+            accumulator.add(current, context)?;
             arguments = rest;
         }
         Ok(())
@@ -127,16 +127,15 @@ impl Aggregation {
         self.aggregates.iter().map(|a| Accumulator::new(a.function, a.distinct)).collect()
     }
 
-    /// If `count(*)` is the only aggregate and there are no keys, asks the input for the number of its rows
-    /// instead of reading them.
+    /// For an ungrouped `count(*)`, counts the input without producing its rows.
     fn try_count(
         &mut self,
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<Option<Value>, ExecError> {
-        let is_lone = self.keys.is_empty()
+        let is_single_count = self.keys.is_empty()
             && matches!(&self.aggregates[..], [only] if only.function == AggregateFunction::CountStar && !only.distinct);
-        if !is_lone {
+        if !is_single_count {
             return Ok(None);
         }
         let rows = self.input.count(row, context)?;

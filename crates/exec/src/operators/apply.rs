@@ -7,20 +7,20 @@ use crate::ExecError;
 use crate::expression::Context;
 
 /// Which rows the operator returns.
-pub(super) enum Keep {
+pub(super) enum ApplyMode {
     /// Every row of the right side.
     Rows,
     /// The input row if the right side has a row; with false, if it has none.
-    If(bool),
+    Semi(bool),
     /// Every row of the right side. If it has none, the input row once, with these slots set to null.
-    OrNulls(Vec<usize>),
+    Optional(Vec<usize>),
 }
 
 /// Runs [`crate::plan::Apply`] and the operators like it.
 pub(super) struct Apply {
     pub(super) input: Source,
     pub(super) right: Source,
-    pub(super) keep: Keep,
+    pub(super) mode: ApplyMode,
     /// The right side may have more rows for the current input row.
     pub(super) is_open: bool,
 }
@@ -44,14 +44,14 @@ impl RowOperator for Apply {
                 return Ok(false);
             }
             self.right.restart(context);
-            match &self.keep {
-                Keep::Rows => self.is_open = true,
-                Keep::If(wanted) => {
-                    if self.right.next(row, context)? == *wanted {
+            match &self.mode {
+                ApplyMode::Rows => self.is_open = true,
+                ApplyMode::Semi(expected) => {
+                    if self.right.next(row, context)? == *expected {
                         return Ok(true);
                     }
                 }
-                Keep::OrNulls(slots) => {
+                ApplyMode::Optional(slots) => {
                     self.is_open = self.right.next(row, context)?;
                     if !self.is_open {
                         slots.iter().for_each(|slot| row[*slot] = Value::Null);

@@ -17,7 +17,7 @@ const BYTE_ORDER_MARK: &[u8] = "\u{FEFF}".as_bytes();
 pub struct Reader {
     bytes: std::io::Bytes<BufReader<Box<dyn Read + Send>>>,
     /// A pushed-back byte, returned by the next `take`.
-    again: Option<u8>,
+    pushed_back: Option<u8>,
     delimiter: u8,
     /// The line on which the last returned record begins.
     pub line: u64,
@@ -46,11 +46,11 @@ impl Reader {
         }
         let file: Box<dyn Read + Send> = Box::new(Cursor::new(start).chain(file));
         let bytes = BufReader::with_capacity(1 << 16, file).bytes();
-        Ok(Reader { bytes, again: None, delimiter, line: 0, next_line: 1 })
+        Ok(Reader { bytes, pushed_back: None, delimiter, line: 0, next_line: 1 })
     }
 
     fn take(&mut self) -> Result<Option<u8>, ExecError> {
-        if let Some(byte) = self.again.take() {
+        if let Some(byte) = self.pushed_back.take() {
             return Ok(Some(byte));
         }
         self.bytes.next().transpose().map_err(parse_error)
@@ -99,7 +99,7 @@ impl Reader {
                 Some(b'\n') => break FieldEnd::Record,
                 Some(b'\r') => {
                     let next = self.take()?;
-                    self.again = next.filter(|next| *next != b'\n');
+                    self.pushed_back = next.filter(|next| *next != b'\n');
                     break FieldEnd::Record;
                 }
                 Some(_) if quoted => {
@@ -133,11 +133,11 @@ impl Reader {
             *bytes += 1;
             if *bytes > CSV_RECORD_BYTES_MAX {
                 let line = self.line;
-                let what = format!(
+                let message = format!(
                     "a quoted field is longer than {CSV_RECORD_BYTES_MAX} bytes: check for an unclosed \
                      quote on line {line}"
                 );
-                return Err(failed(what));
+                return Err(failed(message));
             }
             match self.take()? {
                 None => {
@@ -146,7 +146,7 @@ impl Reader {
                 Some(b'"') => match self.take()? {
                     Some(b'"') => text.push(b'"'),
                     other => {
-                        self.again = other;
+                        self.pushed_back = other;
                         return Ok(());
                     }
                 },
@@ -154,7 +154,7 @@ impl Reader {
                     Some(escaped @ (b'"' | b'\\')) => text.push(escaped),
                     other => {
                         text.push(b'\\');
-                        self.again = other;
+                        self.pushed_back = other;
                     }
                 },
                 Some(byte) => {
@@ -166,7 +166,7 @@ impl Reader {
     }
 }
 
-/// What ended a field.
+/// A field terminator.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FieldEnd {
     Field,

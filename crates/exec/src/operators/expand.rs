@@ -44,7 +44,8 @@ impl Expand {
         self.steps.clear();
         self.at = 0;
         if !self.into {
-            // EXISTS and LIMIT often need only the first relationships of a hub. A statement that writes may change the others meanwhile.
+            // EXISTS and LIMIT often need only the first relationships of a dense node. A write must read all
+            // of them first, because it may change them.
             let max_count = if context.statement.writes { usize::MAX } else { FIRST_STEPS };
             self.walk.first_steps_from(from, max_count, context, &mut self.steps);
             self.unfinished = (self.steps.len() >= max_count).then_some(from);

@@ -39,8 +39,8 @@ impl LoadCsv {
                     text.as_bytes()[0]
                 }
                 _ => {
-                    let what = "FIELDTERMINATOR takes a String of one ASCII character";
-                    return Err(ExecError::type_error("InvalidArgumentType", what));
+                    let message = "FIELDTERMINATOR takes a String of one ASCII character";
+                    return Err(ExecError::type_error("InvalidArgumentType", message));
                 }
             },
         };

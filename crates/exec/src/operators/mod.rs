@@ -2,8 +2,8 @@
 //!
 //! All operators of an execution share one row, which has a value per slot. An operator writes the slots that
 //! it owns and leaves the others as its input set them, so nothing is copied between operators. This is safe
-//! because the planner gives every variable a slot of its own. An operator that must keep rows (to sort,
-//! group or buffer them) copies them.
+//! because the planner gives every variable its own slot. An operator that must keep rows (to sort, group or
+//! buffer them) copies them.
 //!
 //! Scans and expansions read ids from the graph in chunks, into a buffer of the operator. So no operator
 //! holds a borrow of the graph while another one writes.
@@ -13,6 +13,7 @@
 //!
 //! Sorts, groupings and joins that outgrow their memory spill to disk (`spill.rs`).
 
+mod adjacency;
 mod aggregation;
 mod apply;
 mod build;
@@ -28,7 +29,6 @@ mod rows;
 mod run_on_graph;
 pub(crate) mod scans;
 pub(crate) mod schema;
-mod sides;
 mod sort;
 mod sorter;
 mod spill;
@@ -42,9 +42,9 @@ use crate::ExecError;
 use crate::expression::Context;
 
 pub(crate) use self::scans::id_range::IdRange;
+pub(crate) use adjacency::{AdjacencyFilter, type_ids};
 pub(crate) use build::OperatorBuilder;
 pub(crate) use rows::row_count;
-pub(crate) use sides::{Sides, type_ids};
 pub(crate) use walk::add_relationships;
 
 /// An executable operator, which writes its output into the shared row.
@@ -65,7 +65,7 @@ pub(crate) trait RowOperator {
     }
 }
 
-/// An operator that does something for each input row, and then returns the row.
+/// An operator that runs a side effect for each input row and passes the row through.
 pub(crate) trait PerRowOperator {
     fn input(&mut self) -> &mut Source;
 

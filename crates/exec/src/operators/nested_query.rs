@@ -1,4 +1,4 @@
-//! Runs the query of a procedure inside the calling statement, like a subquery with a row of its own.
+//! Runs the query of a procedure inside the calling statement, like a subquery with its own row.
 //!
 //! Its operators share the statement's context, including the draft, read set, and memory and time limits.
 //! Constraints are checked when the statement ends.

@@ -65,7 +65,7 @@ impl Callee {
         let procedure = context.caller.resources.procedure(name);
         let procedure = procedure.filter(|found| !found.declaration().is_function).ok_or_else(missing)?;
         let position =
-            |wanted| procedure.declaration().columns.iter().position(|column| column.name.eq(wanted));
+            |yielded| procedure.declaration().columns.iter().position(|column| column.name.eq(yielded));
         // A column is only missing if the procedure was replaced after the statement had been compiled.
         let positions = columns.iter().map(position).collect::<Option<_>>().ok_or_else(missing)?;
         Ok(Self { procedure, positions })

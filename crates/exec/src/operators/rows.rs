@@ -11,18 +11,18 @@ use super::{RowOperator, Source};
 use crate::ExecError;
 use crate::expression::{Context, Elements, Expression};
 
-/// Returns the row once, as it is.
+/// Emits the argument row once.
 pub(super) struct Argument {
-    pub(super) is_given: bool,
+    pub(super) is_emitted: bool,
 }
 
 impl RowOperator for Argument {
     fn restart(&mut self, _: &mut Context<'_>) {
-        self.is_given = false;
+        self.is_emitted = false;
     }
 
     fn next(&mut self, _: &mut [Value], _: &mut Context<'_>) -> Result<bool, ExecError> {
-        Ok(!std::mem::replace(&mut self.is_given, true))
+        Ok(!std::mem::replace(&mut self.is_emitted, true))
     }
 }
 
@@ -153,9 +153,9 @@ pub(super) struct Limit {
     /// The input contains a write, so it runs to completion even when the limit is reached.
     pub(super) exhaust: bool,
     /// How many rows may still be returned. None before the first row.
-    pub(super) left: Option<u64>,
+    pub(super) remaining: Option<u64>,
     /// Buffered rows, if the input has been drained.
-    pub(super) kept: VecDeque<Vec<Value>>,
+    pub(super) buffered: VecDeque<Vec<Value>>,
 }
 
 impl Limit {
@@ -168,9 +168,9 @@ impl Limit {
     ) -> Result<(), ExecError> {
         while self.input.next(row, context)? {
             context.step()?;
-            if (self.kept.len() as u64) < count {
+            if (self.buffered.len() as u64) < count {
                 context.memory.track()?;
-                self.kept.push_back(row.to_vec());
+                self.buffered.push_back(row.to_vec());
             }
         }
         Ok(())
@@ -180,13 +180,13 @@ impl Limit {
 impl RowOperator for Limit {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        self.left = None;
-        self.kept.clear();
+        self.remaining = None;
+        self.buffered.clear();
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
-        let left = match self.left {
-            Some(left) => left,
+        let remaining = match self.remaining {
+            Some(remaining) => remaining,
             None => {
                 let count = row_count(&self.count, "LIMIT", row, context)?;
                 if self.exhaust {
@@ -195,11 +195,11 @@ impl RowOperator for Limit {
                 count
             }
         };
-        self.left = Some(left.saturating_sub(1));
+        self.remaining = Some(remaining.saturating_sub(1));
         if self.exhaust {
-            return Ok(self.kept.pop_front().map(|kept| row.clone_from_slice(&kept)).is_some());
+            return Ok(self.buffered.pop_front().map(|buffered| row.clone_from_slice(&buffered)).is_some());
         }
-        Ok(left > 0 && self.input.next(row, context)?)
+        Ok(remaining > 0 && self.input.next(row, context)?)
     }
 }
 
@@ -250,7 +250,7 @@ impl RowOperator for Unwind {
     fn count(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<u64, ExecError> {
         let mut rows = 0_u64;
         loop {
-            rows = rows.saturating_add(self.items.take().map_or(0, |items| items.left()));
+            rows = rows.saturating_add(self.items.take().map_or(0, |items| items.remaining()));
             context.step()?;
             if !self.input.next(row, context)? {
                 return Ok(rows);
@@ -298,20 +298,20 @@ pub(crate) struct Buffer {
 }
 
 impl Buffer {
-    pub(super) fn without(dead: Vec<usize>) -> Self {
+    pub(super) fn new(dead: Vec<usize>) -> Self {
         Self { rows: VecDeque::new(), dead }
     }
 
     pub(super) fn push(&mut self, row: &[Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         context.memory.track()?;
-        let mut kept = row.to_vec();
-        self.dead.iter().for_each(|slot| kept[*slot] = Value::Null);
-        self.rows.push_back(kept);
+        let mut buffered = row.to_vec();
+        self.dead.iter().for_each(|slot| buffered[*slot] = Value::Null);
+        self.rows.push_back(buffered);
         Ok(())
     }
 
     pub(super) fn pop(&mut self, row: &mut [Value]) -> bool {
-        self.rows.pop_front().map(|mut kept| row.swap_with_slice(&mut kept)).is_some()
+        self.rows.pop_front().map(|mut buffered| row.swap_with_slice(&mut buffered)).is_some()
     }
 
     pub(super) fn clear(&mut self) {

@@ -9,7 +9,7 @@ use samyama_graph::{Map, Value};
 use super::{RowOperator, Source};
 use crate::expression::transfer::{export, import};
 use crate::expression::{Context, Expression, value_bytes};
-use crate::{ExecError, GraphQuery, GraphRows, NamePiece, Parameters};
+use crate::{ExecError, GraphQuery, GraphRows, Parameters, TextPart};
 
 /// Maximum number of requests in flight. Different graphs execute in parallel.
 const IN_FLIGHT_MAX: usize = 32;
@@ -33,21 +33,21 @@ impl GraphQueryTemplate {
         context: &mut Context<'_>,
     ) -> Result<Box<dyn GraphRows>, ExecError> {
         let Value::String(graph) = self.graph.evaluate(row, context)? else {
-            let what = "USE needs the name of a graph, or an element id, as a String";
-            return Err(ExecError::type_error("InvalidArgumentType", what));
+            let message = "USE needs the name of a graph, or an element id, as a String";
+            return Err(ExecError::type_error("InvalidArgumentType", message));
         };
         let (mut parameters, mut copied_bytes) = (Arc::clone(&self.parameters), 0);
         for (name, value) in self.imports.iter().zip(&self.values) {
             let value = value.evaluate(row, context)?;
             if has_copies(&value) {
-                return Err(ExecError::import_of_entity(name.trim_start_matches('@'), &graph));
+                return Err(ExecError::entity_import(name.trim_start_matches('@'), &graph));
             }
             copied_bytes += value_bytes(&value);
             context.memory.ensure(copied_bytes)?;
             untracked(|| Arc::make_mut(&mut parameters).insert(Arc::clone(name), export(&value)));
         }
         let Some(constituents) = &context.caller.resources.constituents else {
-            return Err(ExecError::only_on_composite("USE of several graphs"));
+            return Err(ExecError::requires_composite("USE of several graphs"));
         };
         let (text, by_element_id, writes) = (Arc::clone(&self.text), self.by_element_id, self.writes);
         // Another thread runs the statement and frees its parts.
@@ -79,12 +79,12 @@ fn has_copies(value: &Value) -> bool {
 }
 
 /// Rebuilds a query string with the literals extracted by the plan cache.
-pub(super) fn with_literals(pieces: &[NamePiece], parameters: &Parameters) -> Result<Arc<str>, ExecError> {
+pub(super) fn with_literals(parts: &[TextPart], parameters: &Parameters) -> Result<Arc<str>, ExecError> {
     let mut text = String::new();
-    for piece in pieces {
-        match piece {
-            NamePiece::Text(piece) => text.push_str(piece),
-            NamePiece::Literal(number) => match parameters.literals.get(*number) {
+    for part in parts {
+        match part {
+            TextPart::Text(part) => text.push_str(part),
+            TextPart::Literal(number) => match parameters.literals.get(*number) {
                 Some(Value::Integer(integer)) => text.push_str(&integer.to_string()),
                 Some(Value::Float(float)) => text.push_str(&format!("{float:?}")),
                 Some(Value::String(string)) => {
@@ -119,8 +119,8 @@ impl GraphResponse {
 
 fn fill(row: &mut [Value], slots: &[usize], values: Vec<Value>) -> Result<(), ExecError> {
     if values.len() != slots.len() {
-        let what = format!("another graph returned {} columns, not {}", values.len(), slots.len());
-        return Err(ExecError::internal(what));
+        let message = format!("another graph returned {} columns, not {}", values.len(), slots.len());
+        return Err(ExecError::internal(message));
     }
     slots.iter().zip(values).for_each(|(slot, value)| row[*slot] = value);
     Ok(())
@@ -202,26 +202,26 @@ pub(super) struct RunOnGraphOnce {
     pub(super) slots: Vec<usize>,
     response: Option<GraphResponse>,
     /// The rows received so far.
-    known: Vec<Vec<Value>>,
+    cached: Vec<Vec<Value>>,
     /// The next row to return for the current input row. None before there is one.
     at: Option<usize>,
 }
 
 impl RunOnGraphOnce {
     pub(super) fn new(input: Source, template: GraphQueryTemplate, slots: Vec<usize>) -> Self {
-        Self { input, template, slots, response: None, known: Vec::new(), at: None }
+        Self { input, template, slots, response: None, cached: Vec::new(), at: None }
     }
 
     /// Returns a result row, or None past the end.
     fn row(&mut self, at: usize, context: &mut Context<'_>) -> Result<Option<Vec<Value>>, ExecError> {
-        if at == self.known.len()
+        if at == self.cached.len()
             && let Some(response) = &mut self.response
             && let Some(values) = response.next(context)?
         {
             context.memory.track()?;
-            self.known.push(values);
+            self.cached.push(values);
         }
-        Ok(self.known.get(at).cloned())
+        Ok(self.cached.get(at).cloned())
     }
 }
 
@@ -262,12 +262,12 @@ mod tests {
 
     #[test]
     fn extracted_literals_are_reinserted() {
-        let text = |text: &str| NamePiece::Text(text.into());
-        let pieces = [text("RETURN "), NamePiece::Literal(1), text(" + "), NamePiece::Literal(0)];
+        let text = |text: &str| TextPart::Text(text.into());
+        let parts = [text("RETURN "), TextPart::Literal(1), text(" + "), TextPart::Literal(0)];
         let literals = vec![Value::Float(1e300), Value::from(r"it's a \ ")];
         let parameters = Parameters { literals, ..Parameters::default() };
-        let whole = with_literals(&pieces, &parameters).map_err(|error| error.message);
-        assert_eq!(whole.as_deref(), Ok(r"RETURN 'it\'s a \\ ' + 1e300"));
-        assert!(with_literals(&[NamePiece::Literal(2)], &parameters).is_err());
+        let query = with_literals(&parts, &parameters).map_err(|error| error.message);
+        assert_eq!(query.as_deref(), Ok(r"RETURN 'it\'s a \\ ' + 1e300"));
+        assert!(with_literals(&[TextPart::Literal(2)], &parameters).is_err());
     }
 }

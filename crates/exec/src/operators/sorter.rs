@@ -101,7 +101,7 @@ impl Sorter {
         for (at, record) in self.records.iter().enumerate() {
             self.codec.encode(record, &mut block, context)?;
             if block.len() >= block_bytes || at + 1 == self.records.len() {
-                // The list of blocks grows with the file, which has a limit of its own.
+                // The list of blocks grows with the file, which has its own limit.
                 untracked(|| file.write(&block))?;
                 block.clear();
                 run.blocks.end += 1;
@@ -149,8 +149,8 @@ impl Sorter {
     }
 
     pub(super) fn pop(&mut self) -> Result<Option<SortRecord>, ExecError> {
-        let Some(left) = self.limit.checked_sub(1) else { return Ok(None) };
-        self.limit = left;
+        let Some(remaining) = self.limit.checked_sub(1) else { return Ok(None) };
+        self.limit = remaining;
         let Some(run) = self.runs.pop() else { return Ok(self.records.pop()) };
         let record = run.head.clone();
         self.advance(run)?;

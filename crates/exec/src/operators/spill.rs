@@ -20,7 +20,7 @@ const SHARED: u8 = 1;
 #[derive(Default)]
 pub(super) struct SpillTrigger {
     /// The statement's lowest memory usage since the operator started collecting rows.
-    least_bytes: Option<usize>,
+    baseline_bytes: Option<usize>,
 }
 
 impl SpillTrigger {
@@ -28,8 +28,8 @@ impl SpillTrigger {
     /// threshold is a third of the limit, because vectors and hash tables double when they grow.
     pub(super) fn is_full(&mut self, context: &Context<'_>) -> bool {
         let (used, max_count) = (context.memory.used_bytes(), context.limits.memory_bytes_max);
-        let least = *self.least_bytes.insert(self.least_bytes.unwrap_or(used).min(used));
-        used > max_count / 3 && used - least > max_count / 16
+        let baseline = *self.baseline_bytes.insert(self.baseline_bytes.unwrap_or(used).min(used));
+        used > max_count / 3 && used - baseline > max_count / 16
     }
 
     pub(super) fn should_spill(&mut self, context: &Context<'_>) -> Result<bool, ExecError> {
@@ -38,12 +38,12 @@ impl SpillTrigger {
 }
 
 /// # Errors
-/// `BudgetSpent` if the statement must move to a thread that may block on I/O.
+/// `BudgetExceeded` if the statement must move to a thread that may block on I/O.
 pub(super) fn may_spill(context: &Context<'_>) -> Result<bool, ExecError> {
     if context.caller.resources.spill.is_none() {
         return Ok(false);
     }
-    if context.limits.budget.is_some() { Err(ExecError::budget_spent()) } else { Ok(true) }
+    if context.limits.budget.is_some() { Err(ExecError::budget_exceeded()) } else { Ok(true) }
 }
 
 pub(super) fn create_file(context: &Context<'_>) -> Result<Box<dyn SpillFile>, ExecError> {
@@ -51,12 +51,12 @@ pub(super) fn create_file(context: &Context<'_>) -> Result<Box<dyn SpillFile>, E
 }
 
 /// Returns whether a value survives an encoding round trip.
-fn can_be_written(value: &Value, depth: usize) -> bool {
+fn is_spillable(value: &Value, depth: usize) -> bool {
     match value {
         _ if depth >= VALUE_DEPTH_MAX => false,
         Value::Copied(_) | Value::VirtualRelationship(_) => false,
-        Value::List(items) => items.iter().all(|item| can_be_written(item, depth + 1)),
-        Value::Map(map) => map.iter().all(|(_, item)| can_be_written(item, depth + 1)),
+        Value::List(items) => items.iter().all(|item| is_spillable(item, depth + 1)),
+        Value::Map(map) => map.iter().all(|(_, item)| is_spillable(item, depth + 1)),
         _ => true,
     }
 }
@@ -82,7 +82,7 @@ pub(super) struct RecordCodec {
 
 impl RecordCodec {
     pub(super) fn can_encode(record: &[Value]) -> bool {
-        record.iter().all(|value| can_be_written(value, 0))
+        record.iter().all(|value| is_spillable(value, 0))
     }
 
     fn number_of(&mut self, value: &Value) -> Option<usize> {
@@ -109,7 +109,7 @@ impl RecordCodec {
                 block.extend(number.to_ne_bytes());
                 continue;
             }
-            if !can_be_written(value, 0) {
+            if !is_spillable(value, 0) {
                 return Err(context.memory.exceeded());
             }
             // Shared parts are written once per reference.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use samyama_graph::{Direction, NodeId, RelationshipId, Value};
 
-use super::sides::{Sides, TypeIds, sorted_types};
+use super::adjacency::{AdjacencyFilter, TypeIds, sorted_types};
 use crate::expression::{Context, Expression, TokenCache, TypeRef, node_of};
 use crate::plan::PatternDirection;
 use crate::{ExecError, Read, Side};
@@ -63,8 +63,8 @@ impl Walk {
     }
 
     #[inline]
-    pub(super) fn sides(&self, context: &mut Context<'_>) -> Sides {
-        Sides { types: self.types.resolve(context), direction: self.direction }
+    pub(super) fn sides(&self, context: &mut Context<'_>) -> AdjacencyFilter {
+        AdjacencyFilter { types: self.types.resolve(context), direction: self.direction }
     }
 
     /// Records that the relationships of a node are read on these sides.

@@ -26,8 +26,8 @@ impl Expression {
     ///
     /// # Errors
     /// The value is not a string.
-    pub fn given_string(&self, parameters: &Parameters, what: &str) -> Result<Arc<str>, ExecError> {
-        let message = match (self.given(parameters).unwrap_or(&Value::Null), self) {
+    pub fn constant_string(&self, parameters: &Parameters, what: &str) -> Result<Arc<str>, ExecError> {
+        let message = match (self.constant_value(parameters).unwrap_or(&Value::Null), self) {
             (Value::String(text), _) => return Ok(Arc::clone(text)),
             (other, Expression::Parameter { name }) => {
                 format!("Expected parameter ${name} to have type String but was {}", other.type_name())
@@ -41,7 +41,7 @@ impl Expression {
 impl Plan {
     /// Returns the plan for a command that has no Cypher syntax. The first literals are the procedure's
     /// arguments.
-    pub fn of_command(procedure: &str, argument_count: usize) -> Plan {
+    pub fn for_command(procedure: &str, argument_count: usize) -> Plan {
         let call = ProcedureCall {
             info: Info::default(),
             input: Operator::Argument(Box::new(Argument { info: Info::default() })),

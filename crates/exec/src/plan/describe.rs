@@ -26,32 +26,32 @@ impl Plan {
         self.describe_with(&mut |_| ProfileFields::default())
     }
 
-    /// Like `describe`, with the additional entries that `more` returns for each operator.
+    /// Like `describe`, with the additional entries that `extra` returns for each operator.
     ///
     /// Operators are numbered in pre-order: the root is 0, and each operator is followed by its
     /// [`Operator::children`], each with everything below it.
-    pub fn describe_with(&self, more: &mut dyn FnMut(usize) -> ProfileFields) -> Value {
+    pub fn describe_with(&self, extra: &mut dyn FnMut(usize) -> ProfileFields) -> Value {
         let mut number = 0;
         let ProduceResults { info, input, .. } = self.root();
-        let mut root_fields = more(number);
+        let mut root_fields = extra(number);
         for (key, value) in
             [("planner", "COST"), ("runtime", runtime_name(self.chunks.is_some())), ("version", "5")]
         {
-            // A profile knows which runtime was really used, so its entries win.
+            // The profile records the actual runtime, so its entries take precedence.
             root_fields.arguments.insert(0, (Arc::from(key), Value::from(value)));
         }
         let mut map = entry("ProduceResults", info, root_fields);
         number += 1;
-        map.insert(Arc::from("children"), Value::from(vec![operator(input, &mut number, more)]));
+        map.insert(Arc::from("children"), Value::from(vec![operator(input, &mut number, extra)]));
         Value::from(map)
     }
 }
 
-fn operator(this: &Operator, number: &mut usize, more: &mut dyn FnMut(usize) -> ProfileFields) -> Value {
-    let mut map = entry(this.name(), this.info(), more(*number));
+fn operator(this: &Operator, number: &mut usize, extra: &mut dyn FnMut(usize) -> ProfileFields) -> Value {
+    let mut map = entry(this.name(), this.info(), extra(*number));
     *number += 1;
     let mut children: Vec<Value> =
-        this.children().into_iter().map(|child| operator(child, number, more)).collect();
+        this.children().into_iter().map(|child| operator(child, number, extra)).collect();
     // Tools can only draw operators with up to two children. So a union of A, B and C is shown as a union of
     // C with a union of A and B.
     while children.len() > 2 {
@@ -64,12 +64,12 @@ fn operator(this: &Operator, number: &mut usize, more: &mut dyn FnMut(usize) -> 
     Value::from(map)
 }
 
-fn entry(name: &str, info: &super::Info, more: ProfileFields) -> Map {
+fn entry(name: &str, info: &super::Info, extra: ProfileFields) -> Map {
     let mut arguments = Map::from_pairs([
         (Arc::from("Details"), Value::String(info.details.clone())),
         (Arc::from("EstimatedRows"), Value::Float(info.rows)),
     ]);
-    for (key, value) in more.arguments {
+    for (key, value) in extra.arguments {
         arguments.insert(key, value);
     }
     let mut map = Map::from_pairs([
@@ -80,7 +80,7 @@ fn entry(name: &str, info: &super::Info, more: ProfileFields) -> Map {
         ),
         (Arc::from("args"), Value::from(arguments)),
     ]);
-    for (key, value) in more.entries {
+    for (key, value) in extra.entries {
         map.insert(key, value);
     }
     map

@@ -124,7 +124,7 @@ pub enum Expression {
 impl Expression {
     /// Returns the value of a literal or a parameter, which is known before the plan runs. Returns None for
     /// other expressions, and if the parameter is missing.
-    pub fn given<'a>(&'a self, parameters: &'a Parameters) -> Option<&'a Value> {
+    pub fn constant_value<'a>(&'a self, parameters: &'a Parameters) -> Option<&'a Value> {
         match self {
             Expression::Literal { value } => Some(value),
             Expression::Parameter { name } => parameters.named.get(name),

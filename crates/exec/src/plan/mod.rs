@@ -105,7 +105,7 @@ const CHUNKS_LEVELS_MAX: usize = if cfg!(debug_assertions) { 24 } else { 100 };
 /// Part of a column name: fixed text, or the index of an extracted literal whose source text goes here.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(untagged)]
-pub enum NamePiece {
+pub enum TextPart {
     Text(Arc<str>),
     Literal(usize),
 }
@@ -151,7 +151,7 @@ fn yes() -> bool {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ResultColumn {
-    name: Vec<NamePiece>,
+    name: Vec<TextPart>,
 }
 
 /// The plan document as the planner encodes it.
@@ -219,7 +219,7 @@ struct BatchedDocument {
     status: bool,
 }
 
-/// What happens when a batch of CALL { } IN TRANSACTIONS fails.
+/// The error policy of CALL { } IN TRANSACTIONS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OnError {
@@ -233,13 +233,14 @@ pub enum OnError {
 
 /// One stage of a query with CALL { } IN TRANSACTIONS.
 ///
-/// The caller splits the rows of `outer` into batches and runs `inner` on each batch, in a transaction of its
-/// own. Then it runs the next stage, or the plan itself, on all rows that `inner` returned. Rows are passed from
-/// plan to plan as lists, in the parameter [`ROWS`].
+/// The caller splits the rows of `outer` into batches and runs `inner` on each batch, in a separate
+/// transaction. Then it runs the next stage, or the plan itself, on all rows that `inner` returned. Rows are
+/// passed from plan to plan as lists, in the parameter [`ROWS`].
 #[derive(Debug)]
 pub struct Batched {
     pub outer: Arc<Plan>,
-    /// None if `outer` writes, or calls a procedure that commits transactions by itself. Its rows are then passed on as they are.
+    /// None if `outer` writes, or calls a procedure that commits its own transactions. Its rows are then
+    /// passed through unchanged.
     pub inner: Option<Arc<Plan>>,
     /// The number of rows per batch: a literal or a parameter.
     rows: Expression,
@@ -259,7 +260,7 @@ impl Batched {
     /// # Errors
     /// The given value is not a number, or is negative.
     pub fn retry_time(&self, parameters: &Parameters) -> Result<Duration, ExecError> {
-        let seconds = match self.retry_seconds.as_ref().map(|seconds| seconds.given(parameters)) {
+        let seconds = match self.retry_seconds.as_ref().map(|seconds| seconds.constant_value(parameters)) {
             None => 0.0,
             Some(Some(samyama_graph::Value::Integer(seconds))) => *seconds as f64,
             Some(Some(samyama_graph::Value::Float(seconds))) => *seconds,
@@ -278,7 +279,7 @@ impl Batched {
     /// # Errors
     /// The given value is not a positive integer.
     pub fn rows(&self, parameters: &Parameters) -> Result<usize, ExecError> {
-        match self.rows.given(parameters) {
+        match self.rows.constant_value(parameters) {
             Some(samyama_graph::Value::Integer(rows)) if *rows > 0 => Ok(*rows as usize),
             _ => Err(ExecError::syntax_error(
                 "InvalidArgumentType",
@@ -302,7 +303,7 @@ pub struct Plan {
     kind: PlanKind,
     mode: PlanMode,
     slots: usize,
-    columns: Vec<Vec<NamePiece>>,
+    columns: Vec<Vec<TextPart>>,
     parameters: Vec<Arc<str>>,
     root: Box<ProduceResults>,
     notifications: Vec<Notification>,
@@ -354,13 +355,13 @@ impl Plan {
             )));
         }
         let levels = root.input.levels();
-        let fits_columns = document.kind == PlanKind::Read
+        let supports_columns = document.kind == PlanKind::Read
             && levels <= CHUNKS_LEVELS_MAX
             && document.slots as usize <= SlotSet::SLOTS_MAX;
         Ok(Plan {
             levels,
             document_bytes,
-            chunks: document.chunks.filter(|_| fits_columns),
+            chunks: document.chunks.filter(|_| supports_columns),
             names_read: document.names_read.unwrap_or_default(),
             document_hash: 0,
             kind: document.kind,
@@ -401,9 +402,9 @@ impl Plan {
         Ok(Batched { outer, inner, rows, on_error, retry_seconds, status })
     }
 
-    /// Fails if a parameter that the plan uses is not given.
-    pub(crate) fn check_parameters(&self, given: &Parameters) -> Result<(), ExecError> {
-        let missing = self.parameters().iter().find(|name| !given.named.contains_key(name));
+    /// Fails if a required parameter is missing.
+    pub(crate) fn check_parameters(&self, parameters: &Parameters) -> Result<(), ExecError> {
+        let missing = self.parameters().iter().find(|name| !parameters.named.contains_key(name));
         missing.map_or(Ok(()), |name| Err(ExecError::missing_parameter(name)))
     }
 
@@ -474,8 +475,8 @@ impl Plan {
     pub fn root(&self) -> &ProduceResults {
         &self.root
     }
-    /// Returns the name of each column as a list of pieces.
-    pub fn columns(&self) -> &[Vec<NamePiece>] {
+    /// Returns each column name as a list of parts.
+    pub fn columns(&self) -> &[Vec<TextPart>] {
         &self.columns
     }
     /// Returns the names of the required parameters.
@@ -501,8 +502,8 @@ impl Plan {
 
 impl Drop for Plan {
     fn drop(&mut self) {
-        let nothing = Operator::Argument(Box::new(Argument { info: Info::default() }));
-        let input = std::mem::replace(&mut self.root.input, nothing);
+        let placeholder = Operator::Argument(Box::new(Argument { info: Info::default() }));
+        let input = std::mem::replace(&mut self.root.input, placeholder);
         ensure_stack(self.levels, || drop(input));
     }
 }

@@ -144,8 +144,8 @@ impl Operator {
             O::ShortestPath(o) => o.predicate.iter().chain(&o.some).chain(&o.longest).for_each(visit),
             O::SelectPaths(o) => visit(&o.length),
             O::StatefulShortestPath(o) => {
-                let of_segments = o.segments.iter().flat_map(PathSegment::expressions);
-                of_segments.chain(&o.predicate).chain(&o.longest).chain([&o.count]).for_each(visit);
+                let segment_expressions = o.segments.iter().flat_map(PathSegment::expressions);
+                segment_expressions.chain(&o.predicate).chain(&o.longest).chain([&o.count]).for_each(visit);
             }
             O::DynamicLabelNodeLookup(o) => o.values.iter().chain([&o.labels]).for_each(visit),
             O::Filter(o) => visit(&o.predicate),

@@ -95,8 +95,8 @@ pub struct DynamicLabelNodeLookup {
     pub values: Vec<Expression>,
 }
 
-/// For each input row, returns the nodes with the given ids. `ids` gives one id, as an integer or as an
-/// element id (a string), or a list of ids. An id without a node is skipped.
+/// For each input row, returns the nodes with the given ids. `ids` evaluates to one id, as an integer or as
+/// an element id (a string), or a list of ids. An id without a node is skipped.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeByIdSeek {
@@ -398,8 +398,8 @@ pub struct SegmentStep {
 
 impl PathSegment {
     pub(super) fn slots(&self) -> impl Iterator<Item = &u32> {
-        let of_steps = self.steps.iter().flat_map(|step| [&step.start, &step.relationship, &step.end]);
-        of_steps.chain(&self.inner).chain(&self.groups).chain([&self.relationships, &self.end])
+        let step_slots = self.steps.iter().flat_map(|step| [&step.start, &step.relationship, &step.end]);
+        step_slots.chain(&self.inner).chain(&self.groups).chain([&self.relationships, &self.end])
     }
 
     pub(super) fn expressions(&self) -> impl Iterator<Item = &Expression> {
@@ -410,8 +410,8 @@ impl PathSegment {
 /// Reads a count from the count store into `slot`, without a scan.
 ///
 /// It counts the nodes with `label`, or the relationships of `types` that start at a node with `start_label`
-/// or end at one with `end_label`. At most one of these two labels is given. A label that is not given, or an
-/// empty `types`, means any.
+/// or end at one with `end_label`. At most one of these two labels is given. An omitted label, or an empty
+/// `types`, means any.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CountStore {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 
-use super::{Expression, Info, NamePiece, Operator};
+use super::{Expression, Info, Operator, TextPart};
 
 /// Returns the input rows for which `predicate` is true.
 #[derive(Clone, Debug, Deserialize)]
@@ -259,7 +259,7 @@ pub struct RunOnGraph {
     pub graph: Expression,
     pub by_element_id: bool,
     /// The query text, into which extracted literals are reinserted.
-    pub text: Vec<NamePiece>,
+    pub text: Vec<TextPart>,
     /// The client parameters to pass along.
     pub parameters: Vec<Arc<str>>,
     /// The parameters that hold variables of the row, with their values.

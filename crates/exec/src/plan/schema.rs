@@ -54,7 +54,7 @@ pub struct CreateIndex {
 /// Identifies an index or constraint by what it covers, as commands from before Neo4j 5 do.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Described {
+pub struct SchemaDescriptor {
     pub entity: EntityType,
     pub label: Arc<str>,
     pub keys: Vec<Arc<str>>,
@@ -62,7 +62,7 @@ pub struct Described {
     pub kind: Option<ConstraintType>,
 }
 
-/// Drops an index or a constraint, by `name`, by the name that `name_from` gives, or by `described`.
+/// Drops an index or constraint identified by `name`, `name_from` or `described`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DropSchema {
@@ -70,7 +70,7 @@ pub struct DropSchema {
     pub name: Arc<str>,
     pub if_exists: bool,
     pub name_from: Option<Expression>,
-    pub described: Option<Described>,
+    pub described: Option<SchemaDescriptor>,
 }
 
 /// Creates a constraint on nodes with a label, or on relationships with a type.

@@ -13,7 +13,7 @@ impl SlotSet {
     pub(crate) const NONE: SlotSet = SlotSet(0);
     pub(crate) const ALL: SlotSet = SlotSet(u128::MAX);
 
-    pub(crate) fn of<'s>(slots: impl IntoIterator<Item = &'s u32>) -> Self {
+    pub(crate) fn new<'s>(slots: impl IntoIterator<Item = &'s u32>) -> Self {
         SlotSet(slots.into_iter().fold(0, |set, slot| set | 1 << slot))
     }
 
@@ -58,10 +58,10 @@ impl Expression {
     /// Returns all slots that the expression may read, including in its subplans.
     pub(crate) fn slots_used(&self) -> SlotSet {
         let mut used = match self {
-            Expression::Slot { slot } | Expression::Once { slot, .. } => SlotSet::of([slot]),
-            Expression::PathBuild { slots } => SlotSet::of(slots),
+            Expression::Slot { slot } | Expression::Once { slot, .. } => SlotSet::new([slot]),
+            Expression::PathBuild { slots } => SlotSet::new(slots),
             Expression::Subplan { input, slot, .. } => {
-                input.subtree_slots(Operator::slots_used) | SlotSet::of(slot)
+                input.subtree_slots(Operator::slots_used) | SlotSet::new(slot)
             }
             _ => SlotSet::NONE,
         };
@@ -75,31 +75,31 @@ impl Operator {
     pub(crate) fn slots_written(&self) -> SlotSet {
         use Operator as O;
         match self {
-            O::AllNodesScan(o) => SlotSet::of([&o.slot]),
-            O::NodeByLabelScan(o) => SlotSet::of([&o.slot]),
-            O::NodeByIdSeek(o) => SlotSet::of([&o.slot]),
-            O::NodeIndexSeek(o) => SlotSet::of([&o.slot]),
-            O::DynamicLabelNodeLookup(o) => SlotSet::of([&o.slot]),
-            O::StatefulShortestPath(o) => SlotSet::of(o.segments.iter().flat_map(PathSegment::slots)),
-            O::CountStore(o) => SlotSet::of([&o.slot]),
-            O::SelectPaths(o) => SlotSet::of([&o.slot]),
-            O::Unwind(o) => SlotSet::of([&o.slot]),
-            O::LoadCsv(o) => SlotSet::of(o.position_slots.iter().chain([&o.slot])),
-            O::RelationshipIndexSeek(o) => SlotSet::of(&[o.relationship, o.start, o.end]),
-            O::RelationshipScan(o) => SlotSet::of(&[o.relationship, o.start, o.end]),
-            O::BoundRelationships(o) => SlotSet::of(&[o.start, o.end]),
-            O::Expand(o) => SlotSet::of(&[o.relationship, o.to]),
-            O::VarLengthExpand(o) => SlotSet::of(&[o.relationships, o.to]),
-            O::ShortestPath(o) => SlotSet::of([&o.relationships]),
-            O::Repeat(o) => SlotSet::of(&[o.to, o.inner_start, o.relationships]) | SlotSet::of(&o.groups),
-            O::Projection(o) => SlotSet::of(&o.slots),
-            O::Aggregation(o) => SlotSet::of(o.aggregates.iter().map(|a| &a.slot).chain(&o.key_slots)),
-            O::Union(o) => SlotSet::of(&o.slots),
-            O::OptionalApply(o) => SlotSet::of(&o.slots),
-            O::CartesianProduct(o) => SlotSet::of(&o.right_slots),
-            O::HashJoin(o) => SlotSet::of(&o.right_slots),
-            O::ProcedureCall(o) => SlotSet::of(&o.yield_slots),
-            O::RunOnGraph(o) => SlotSet::of(&o.slots),
+            O::AllNodesScan(o) => SlotSet::new([&o.slot]),
+            O::NodeByLabelScan(o) => SlotSet::new([&o.slot]),
+            O::NodeByIdSeek(o) => SlotSet::new([&o.slot]),
+            O::NodeIndexSeek(o) => SlotSet::new([&o.slot]),
+            O::DynamicLabelNodeLookup(o) => SlotSet::new([&o.slot]),
+            O::StatefulShortestPath(o) => SlotSet::new(o.segments.iter().flat_map(PathSegment::slots)),
+            O::CountStore(o) => SlotSet::new([&o.slot]),
+            O::SelectPaths(o) => SlotSet::new([&o.slot]),
+            O::Unwind(o) => SlotSet::new([&o.slot]),
+            O::LoadCsv(o) => SlotSet::new(o.position_slots.iter().chain([&o.slot])),
+            O::RelationshipIndexSeek(o) => SlotSet::new(&[o.relationship, o.start, o.end]),
+            O::RelationshipScan(o) => SlotSet::new(&[o.relationship, o.start, o.end]),
+            O::BoundRelationships(o) => SlotSet::new(&[o.start, o.end]),
+            O::Expand(o) => SlotSet::new(&[o.relationship, o.to]),
+            O::VarLengthExpand(o) => SlotSet::new(&[o.relationships, o.to]),
+            O::ShortestPath(o) => SlotSet::new([&o.relationships]),
+            O::Repeat(o) => SlotSet::new(&[o.to, o.inner_start, o.relationships]) | SlotSet::new(&o.groups),
+            O::Projection(o) => SlotSet::new(&o.slots),
+            O::Aggregation(o) => SlotSet::new(o.aggregates.iter().map(|a| &a.slot).chain(&o.key_slots)),
+            O::Union(o) => SlotSet::new(&o.slots),
+            O::OptionalApply(o) => SlotSet::new(&o.slots),
+            O::CartesianProduct(o) => SlotSet::new(&o.right_slots),
+            O::HashJoin(o) => SlotSet::new(&o.right_slots),
+            O::ProcedureCall(o) => SlotSet::new(&o.yield_slots),
+            O::RunOnGraph(o) => SlotSet::new(&o.slots),
             // These operators only pass rows on.
             O::Argument(_)
             | O::Filter(_)
@@ -128,16 +128,16 @@ impl Operator {
     pub(crate) fn slots_used(&self) -> SlotSet {
         use Operator as O;
         let mut used = match self {
-            O::Expand(o) => SlotSet::of(o.exclude.iter().chain([&o.from])),
-            O::VarLengthExpand(o) => SlotSet::of(o.exclude.iter().chain([&o.from])),
-            O::BoundRelationships(o) => SlotSet::of(o.exclude.iter().chain([&o.relationship])),
-            O::ShortestPath(o) => SlotSet::of(&[o.from, o.to]),
+            O::Expand(o) => SlotSet::new(o.exclude.iter().chain([&o.from])),
+            O::VarLengthExpand(o) => SlotSet::new(o.exclude.iter().chain([&o.from])),
+            O::BoundRelationships(o) => SlotSet::new(o.exclude.iter().chain([&o.relationship])),
+            O::ShortestPath(o) => SlotSet::new(&[o.from, o.to]),
             O::Repeat(o) => {
-                SlotSet::of(o.inner.iter().chain(&o.inner_relationships).chain(&[o.from, o.inner_end]))
+                SlotSet::new(o.inner.iter().chain(&o.inner_relationships).chain(&[o.from, o.inner_end]))
             }
-            O::StatefulShortestPath(o) => SlotSet::of([&o.from]),
-            O::Distinct(o) => SlotSet::of(&o.slots),
-            O::Union(o) => SlotSet::of(o.mappings.iter().flatten()),
+            O::StatefulShortestPath(o) => SlotSet::new([&o.from]),
+            O::Distinct(o) => SlotSet::new(&o.slots),
+            O::Union(o) => SlotSet::new(o.mappings.iter().flatten()),
             _ => SlotSet::NONE,
         };
         self.for_each_expression(&mut |expression| used |= expression.slots_used());

@@ -182,8 +182,8 @@ impl Check {
                 equal_lengths("left and right keys of HashJoin", o.left_keys.len(), o.right_keys.len())?;
                 self.slots(name, &o.right_slots)
             }
-            O::Create(o) => self.created(name, &o.nodes, &o.relationships),
-            O::Merge(o) => self.created(name, &o.nodes, &o.relationships),
+            O::Create(o) => self.create_pattern(name, &o.nodes, &o.relationships),
+            O::Merge(o) => self.create_pattern(name, &o.nodes, &o.relationships),
             O::Foreach(o) => self.slot(name, o.slot),
             O::ProcedureCall(o) => {
                 equal_lengths(
@@ -208,7 +208,7 @@ impl Check {
         })
     }
 
-    fn created(
+    fn create_pattern(
         self,
         name: &str,
         nodes: &[super::CreateNode],
@@ -278,7 +278,7 @@ fn hop(name: &str, hop: Option<u32>, predicate: Option<&Expression>) -> Result<(
 /// Checks the predicates of an index seek. `others` says whether it has a list, a range, a prefix, a fragment and an area.
 fn seek_shape(name: &str, keys: usize, equal: usize, others: [bool; 5]) -> Result<(), String> {
     let [in_list, ..] = others;
-    let others = others.into_iter().filter(|given| *given).count();
+    let others = others.into_iter().filter(|is_set| *is_set).count();
     if others > 1 {
         return Err(format!("{name} has several predicates besides equality"));
     }

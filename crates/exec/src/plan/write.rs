@@ -72,7 +72,7 @@ pub enum SetItem {
         value: Expression,
         replace: bool,
     },
-    /// Adds `labels` and the labels that `values` give, as in [`CreateNode`].
+    /// Adds `labels` and the dynamic labels in `values`, as in [`CreateNode`].
     SetLabels {
         entity: Expression,
         labels: Vec<Arc<str>>,
@@ -82,7 +82,7 @@ pub enum SetItem {
         entity: Expression,
         key: Arc<str>,
     },
-    /// Removes `labels` and the labels that `values` give.
+    /// Removes `labels` and the dynamic labels in `values`.
     RemoveLabels {
         entity: Expression,
         labels: Vec<Arc<str>>,
@@ -136,8 +136,8 @@ pub struct Set {
     pub items: Vec<SetItem>,
 }
 
-/// Deletes the nodes, relationships and paths that `targets` give; null is ignored. Without `detach`, the
-/// statement fails at its end if a deleted node still has relationships.
+/// Deletes the nodes, relationships and paths in `targets`; null is ignored. Without `detach`, the statement
+/// fails at its end if a deleted node still has relationships.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Delete {

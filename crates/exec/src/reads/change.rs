@@ -7,7 +7,7 @@ use super::read::Entity;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GraphChange {
-    /// It was created or deleted.
+    /// The entity was created or deleted.
     Existence(Entity),
     Label(NodeId, LabelId),
     Property(Entity, KeyId),
@@ -21,7 +21,7 @@ pub enum GraphChange {
 
 impl GraphChange {
     /// Yields the changes that effects make. A new token changes nothing.
-    pub fn of(effects: &[Effect]) -> impl Iterator<Item = GraphChange> {
+    pub fn from_effects(effects: &[Effect]) -> impl Iterator<Item = GraphChange> {
         effects.iter().filter_map(|effect| match *effect {
             Effect::CreateToken { .. } => None,
             Effect::CreateNode { id, .. } | Effect::DeleteNode { id } => {
@@ -47,7 +47,7 @@ impl GraphChange {
         })
     }
 
-    /// Yields the net changes between two versions, without their effects. That is slower than [`GraphChange::of`].
+    /// Yields the net changes between two versions, without their effects. That is slower than [`GraphChange::from_effects`].
     pub fn between<'g>(before: &'g Graph, after: &'g Graph) -> impl Iterator<Item = GraphChange> {
         let indexes = |a: &'g Graph, b: &'g Graph| {
             a.indexes().filter(move |index| b.index_named(&index.name) != Some(index))

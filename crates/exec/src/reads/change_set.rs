@@ -10,7 +10,7 @@ use super::change::GraphChange;
 use super::ids::{IdBitmap, hash_of};
 use super::predicates::{Coverage, Domain, PredicateGroup, PredicateShape, hash_values};
 use super::read::Entity;
-use super::set::{ByName, ReadSet, Reads, side_number};
+use super::set::{ByName, ReadSet, Reads, side_key};
 use crate::limits::{SUMMARIZED_INDEXES_MAX, UNSUMMARIZED_CHANGES_MAX};
 use crate::value_size::value_bytes;
 
@@ -54,7 +54,7 @@ struct IndexKeys {
 
 impl IndexKeys {
     fn new(index: &IndexDefinition, graph: &Graph) -> Self {
-        let shape = PredicateShape::of_index(index, graph);
+        let shape = PredicateShape::for_index(index, graph);
         Self {
             seed: shape.seed(),
             shape,
@@ -90,7 +90,7 @@ impl ChangeSet {
     /// `before` and `after` are the unrestricted graphs around the effects.
     pub fn new(effects: &[Effect], before: &Graph, after: &Graph, entries_max: usize) -> Self {
         let mut list = Vec::with_capacity(effects.len());
-        list.extend(GraphChange::of(effects));
+        list.extend(GraphChange::from_effects(effects));
         let is_large = list.len() > UNSUMMARIZED_CHANGES_MAX.min(entries_max);
         let footprint = is_large.then(|| Arc::new(Footprint::new(&list, before, after, entries_max)));
         Self { list: Arc::new(list), footprint }
@@ -110,28 +110,28 @@ impl Footprint {
             ordered.take(SUMMARIZED_INDEXES_MAX).map(|index| IndexKeys::new(index, after)).collect()
         };
         footprint.classify(changes, after);
-        for of_entity in changes.chunk_by(|change, next| change.entity() == next.entity()) {
-            let Some(entity) = of_entity[0].entity() else { continue };
+        for entity_changes in changes.chunk_by(|change, next| change.entity() == next.entity()) {
+            let Some(entity) = entity_changes[0].entity() else { continue };
             footprint.entities.insert(entity.number(), entries_max);
             has_nodes |= matches!(entity, Entity::Node(_));
             if let Entity::Relationship(id) = entity
                 && let (Some(ends), None) | (None, Some(ends)) =
                     (before.relationship(id), after.relationship(id))
             {
-                footprint.sides.insert(side_number(ends.start, Direction::Outgoing), entries_max);
-                footprint.sides.insert(side_number(ends.end, Direction::Incoming), entries_max);
+                footprint.sides.insert(side_key(ends.start, Direction::Outgoing), entries_max);
+                footprint.sides.insert(side_key(ends.end, Direction::Incoming), entries_max);
                 footprint.pairs.push(hash_of((ends.start, ends.end)));
             }
-            let mut own: SmallVec<[EntityKind; 8]> =
+            let mut entity_kinds: SmallVec<[EntityKind; 8]> =
                 entity.kinds(before).chain(entity.kinds(after)).collect();
-            own.sort_unstable();
-            own.dedup();
-            for kind in own {
+            entity_kinds.sort_unstable();
+            entity_kinds.dedup();
+            for kind in entity_kinds {
                 let indexes = kinds.entry(kind).or_insert_with(|| indexes_on(kind));
-                indexes.iter_mut().for_each(|index| index.add(entity, of_entity, [before, after]));
+                indexes.iter_mut().for_each(|index| index.add(entity, entity_changes, [before, after]));
             }
         }
-        let named = kinds.keys().map(|kind| Domain::of(*kind, after));
+        let named = kinds.keys().map(|kind| Domain::new(*kind, after));
         named.chain(has_nodes.then_some(Domain::Nodes(None))).for_each(|domain| footprint.add_domain(domain));
         footprint.index_keys = kinds.into_values().flatten().collect();
         footprint.index_keys.iter_mut().for_each(|index| sort_unique(&mut index.hashes));
@@ -167,7 +167,7 @@ impl Footprint {
 
     /// Returns false only if none of the changes affects the reads.
     pub fn overlaps(&self, reads: &ReadSet) -> bool {
-        // All fields are named, so that a new kind of read cannot be forgotten here.
+        // Destructure exhaustively, so that a new kind of read must be handled here.
         let Some(Reads {
             existence,
             content,

@@ -86,7 +86,7 @@ fn collect<'p>(
     Some(())
 }
 
-/// Returns what the operator means for a property on its left, and for one on its right.
+/// Returns the condition kinds for a property as the left operand and as the right operand.
 fn kinds_of(operator: ComparisonOperator) -> Option<(ConditionKind, ConditionKind)> {
     use ComparisonOperator::*;
     let is_included = matches!(operator, LessOrEqual | GreaterOrEqual);
@@ -159,7 +159,7 @@ pub(crate) fn lookups_of<V>(
 /// Returns whether the values of an index's keys are in the range under Cypher's comparisons.
 pub(crate) fn satisfies(values: &[Value], range: &IndexRange) -> bool {
     !values.iter().any(Value::is_null)
-        && range.equal.iter().zip(values).all(|(wanted, value)| equals(wanted, value) == Some(true))
+        && range.equal.iter().zip(values).all(|(expected, value)| equals(expected, value) == Some(true))
         && values.get(range.equal.len()).is_none_or(|value| is_within_bounds(value, range))
 }
 
@@ -167,13 +167,13 @@ pub(super) fn is_within_bounds(value: &Value, range: &IndexRange) -> bool {
     if let Some(prefix) = &range.prefix {
         return matches!(value, Value::String(text) if text.starts_with(prefix.as_ref()));
     }
-    let side = |bound: &Bound, wanted: Ordering| match bound {
+    let side = |bound: &Bound, expected: Ordering| match bound {
         Bound::Unbounded => true,
         Bound::Included(limit) => match compare(value, limit) {
-            Comparison::Ordered(ordering) => ordering != wanted.reverse(),
+            Comparison::Ordered(ordering) => ordering != expected.reverse(),
             _ => equals(value, limit) == Some(true),
         },
-        Bound::Excluded(limit) => compare(value, limit) == Comparison::Ordered(wanted),
+        Bound::Excluded(limit) => compare(value, limit) == Comparison::Ordered(expected),
     };
     side(&range.lower, Ordering::Greater) && side(&range.upper, Ordering::Less)
 }

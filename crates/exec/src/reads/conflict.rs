@@ -9,7 +9,7 @@ use super::change::GraphChange;
 use super::ids::hash_of;
 use super::predicates::{Coverage, Domain, PredicateGroup};
 use super::read::{Entity, ReadKind};
-use super::set::{ReadSet, Reads, kind_number, side_number};
+use super::set::{ReadSet, Reads, kind_key, side_key};
 
 #[derive(Clone, Debug)]
 pub struct Conflict {
@@ -59,9 +59,9 @@ impl<'g> ResolvedGroup<'g> {
         let is_in_domain = match (self.domain, entity) {
             (ResolvedDomain::Nodes(None), Entity::Node(id)) => graph.node_exists(id),
             (ResolvedDomain::Nodes(Some(label)), Entity::Node(id)) => graph.has_label(id, label),
-            (ResolvedDomain::Relationships(wanted), Entity::Relationship(id)) => {
-                graph.relationship(id).is_some_and(|ends| wanted.is_none_or(|wanted| wanted == ends.type_id))
-            }
+            (ResolvedDomain::Relationships(expected), Entity::Relationship(id)) => graph
+                .relationship(id)
+                .is_some_and(|ends| expected.is_none_or(|expected| expected == ends.type_id)),
             _ => false,
         };
         let values =
@@ -86,7 +86,7 @@ impl<'g> Validator<'g> {
         let reads = self.reads;
         let is_global = match change {
             GraphChange::NewIndex => reads.schema,
-            GraphChange::NewConstraint(kind) => reads.schema || reads.schema_of.contains(kind_number(kind)),
+            GraphChange::NewConstraint(kind) => reads.schema || reads.schema_of.contains(kind_key(kind)),
             GraphChange::Dropped { name_hash } => reads.schema || reads.schema_of.contains(name_hash),
             GraphChange::Label(_, label) => [None, Some(self.after.label_name(label))]
                 .into_iter()
@@ -122,8 +122,8 @@ impl<'g> Validator<'g> {
             return false;
         };
         let name = Some(&**self.after.relationship_type_name(ends.type_id));
-        self.reads.sides.contains(name, side_number(ends.start, Direction::Outgoing))
-            || self.reads.sides.contains(name, side_number(ends.end, Direction::Incoming))
+        self.reads.sides.contains(name, side_key(ends.start, Direction::Outgoing))
+            || self.reads.sides.contains(name, side_key(ends.end, Direction::Incoming))
             || self.reads.pairs.contains(name, hash_of((ends.start, ends.end)))
     }
 
@@ -146,7 +146,7 @@ impl<'g> Validator<'g> {
         let is_tested = match change {
             GraphChange::Property(_, key) => group.keys.contains(&key),
             GraphChange::Label(_, label) => {
-                matches!(group.domain, ResolvedDomain::Nodes(Some(own)) if own == label)
+                matches!(group.domain, ResolvedDomain::Nodes(Some(existing)) if existing == label)
             }
             _ => true,
         };
@@ -165,7 +165,7 @@ impl<'g> Validator<'g> {
         let named = entity
             .kinds(self.before)
             .chain(entity.kinds(self.after))
-            .map(|kind| Domain::of(kind, self.after));
+            .map(|kind| Domain::new(kind, self.after));
         named.chain([all]).any(|domain| domains.contains(hash_of(domain)))
     }
 }

@@ -17,7 +17,7 @@ pub(super) fn hash_of(value: impl Hash) -> u64 {
 /// The nonzero words of a bitmap, by position. Most statements need only one, which allocates nothing.
 #[derive(Clone, Debug, Default)]
 struct SparseWords {
-    first_at: u64,
+    first_position: u64,
     first: u64,
     /// Clients choose the ids, so the table has a random seed. No result depends on its order.
     rest: Option<Box<HashMap<u64, u64>>>,
@@ -26,8 +26,8 @@ struct SparseWords {
 impl SparseWords {
     #[inline]
     fn add(&mut self, at: u64, bits: u64) {
-        if self.first == 0 || self.first_at == at {
-            (self.first_at, self.first) = (at, self.first | bits);
+        if self.first == 0 || self.first_position == at {
+            (self.first_position, self.first) = (at, self.first | bits);
         } else {
             *self.rest.get_or_insert_default().entry(at).or_default() |= bits;
         }
@@ -35,7 +35,7 @@ impl SparseWords {
 
     #[inline]
     fn get(&self, at: u64) -> Option<&u64> {
-        if self.first_at == at { Some(&self.first) } else { self.rest.as_ref()?.get(&at) }
+        if self.first_position == at { Some(&self.first) } else { self.rest.as_ref()?.get(&at) }
     }
 
     #[inline]
@@ -44,7 +44,7 @@ impl SparseWords {
     }
 
     fn iter(&self) -> impl Iterator<Item = (&u64, &u64)> {
-        let first = (self.first != 0).then_some((&self.first_at, &self.first));
+        let first = (self.first != 0).then_some((&self.first_position, &self.first));
         first.into_iter().chain(self.rest.as_deref().into_iter().flatten())
     }
 }
@@ -101,8 +101,8 @@ impl IdBitmap {
             return None;
         }
         let is_simpler = (self.shift, self.words.len()) <= (other.shift, other.words.len());
-        let (listed, probed) = if is_simpler { (self, other) } else { (other, self) };
-        listed.ids().filter(|id| probed.contains(*id)).min()
+        let (iterated, probed) = if is_simpler { (self, other) } else { (other, self) };
+        iterated.ids().filter(|id| probed.contains(*id)).min()
     }
 
     /// Returns whether it contains any of these numbers, which are in ascending order.
@@ -136,7 +136,7 @@ impl IdBitmap {
     fn shift_for(&self, words_max: usize) -> u32 {
         let mut positions: Vec<u64> = self.words.iter().map(|(at, _)| *at).collect();
         positions.sort_unstable();
-        let words = |more: u32| positions.chunk_by(|a, b| a >> more == b >> more).count();
+        let words = |bits: u32| positions.chunk_by(|a, b| a >> bits == b >> bits).count();
         (self.shift..SHIFT_MAX).find(|shift| words(shift - self.shift) <= words_max).unwrap_or(SHIFT_MAX)
     }
 

@@ -20,7 +20,7 @@ pub(super) enum Domain {
 }
 
 impl Domain {
-    pub(super) fn of(kind: EntityKind, graph: &Graph) -> Self {
+    pub(super) fn new(kind: EntityKind, graph: &Graph) -> Self {
         match kind {
             EntityKind::Node(label) => Domain::Nodes(Some(Arc::clone(graph.label_name(label)))),
             EntityKind::Relationship(id) => {
@@ -38,7 +38,7 @@ pub(super) enum Coverage {
     Keys(Option<Arc<[Arc<str>]>>),
 }
 
-/// What the predicates of a group have in common.
+/// The shape shared by a group's predicates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct PredicateShape {
     pub(super) domain: Domain,
@@ -51,7 +51,7 @@ pub(super) struct PredicateShape {
 #[derive(Clone, Debug)]
 pub(super) struct PredicateGroup {
     pub(super) shape: PredicateShape,
-    /// Makes the hashes differ from those of other groups.
+    /// Distinguishes this group's hashes from other groups'.
     seed: u64,
     /// The hashes of the values that were looked up without bounds.
     hashes: IdBitmap,
@@ -61,9 +61,9 @@ pub(super) struct PredicateGroup {
 
 impl PredicateShape {
     /// The shape of a lookup of all keys of an index.
-    pub(super) fn of_index(index: &IndexDefinition, graph: &Graph) -> Self {
+    pub(super) fn for_index(index: &IndexDefinition, graph: &Graph) -> Self {
         let keys = index.keys.iter().map(|key| Arc::clone(graph.property_key_name(*key))).collect();
-        let domain = Domain::of(index.entity, graph);
+        let domain = Domain::new(index.entity, graph);
         Self { domain, keys, equalities: index.keys.len(), coverage: Coverage::Nothing }
     }
 
@@ -97,7 +97,8 @@ impl PredicateGroup {
         let (equal, rest) = values.split_at(self.shape.equalities);
         let hash = self.hash(equal);
         let is_within = |range| rest.first().is_none_or(|value| is_within_bounds(value, range));
-        self.hashes.contains(hash) || self.ranges.iter().any(|(own, range)| *own == hash && is_within(range))
+        self.hashes.contains(hash)
+            || self.ranges.iter().any(|(existing, range)| *existing == hash && is_within(range))
     }
 
     fn memory_bytes(&self) -> usize {
@@ -158,7 +159,11 @@ impl PredicateSet {
     fn add_range(&mut self, at: usize, hash: u64, range: &IndexRange, entries_max: usize) {
         let group = &mut self.groups[at];
         if (1..=READ_BOUND_BYTES_MAX).contains(&bounds_bytes(range)) {
-            if group.ranges.iter().any(|(known, bounds)| *known == hash && has_same_bounds(bounds, range)) {
+            if group
+                .ranges
+                .iter()
+                .any(|(existing, bounds)| *existing == hash && has_same_bounds(bounds, range))
+            {
                 return;
             }
             if self.ranges < READ_LIST_MAX.min(entries_max) {
@@ -174,10 +179,13 @@ impl PredicateSet {
 
     pub(super) fn extend(&mut self, other: &Self, entries_max: usize) {
         self.whole_domains.extend(&other.whole_domains, entries_max);
-        for more in &other.groups {
-            if let Some(at) = self.group(more.shape.clone(), entries_max) {
-                self.groups[at].hashes.extend(&more.hashes, entries_max);
-                more.ranges.iter().for_each(|(hash, range)| self.add_range(at, *hash, range, entries_max));
+        for incoming in &other.groups {
+            if let Some(at) = self.group(incoming.shape.clone(), entries_max) {
+                self.groups[at].hashes.extend(&incoming.hashes, entries_max);
+                incoming
+                    .ranges
+                    .iter()
+                    .for_each(|(hash, range)| self.add_range(at, *hash, range, entries_max));
             }
         }
     }

@@ -34,12 +34,13 @@ type PlanCondition<'p> = ScanCondition<&'p Expression>;
 
 impl Promotion<'_> {
     fn add(&mut self, domain: Domain, conditions: &[PlanCondition<'_>]) {
-        for lookup in lookups_of(conditions, |value| value.given(self.parameters).cloned()) {
+        for lookup in lookups_of(conditions, |value| value.constant_value(self.parameters).cloned()) {
             self.reads.predicates.add(domain.clone(), &lookup, self.coverage.clone(), self.reads.entries_max);
         }
     }
 
-    /// Covers the nodes that are found other than through a relationship. `conditions` are those of the filters above.
+    /// Covers the nodes that are found other than through a relationship. `conditions` come from the filters
+    /// above.
     fn operator<'p>(&mut self, operator: &'p Operator, mut conditions: Vec<PlanCondition<'p>>) {
         operator.for_each_expression(&mut |expression| self.expression(expression));
         let labelled = |label| Domain::Nodes(Some(Arc::clone(label)));

@@ -12,7 +12,7 @@ pub enum Entity {
 }
 
 impl Entity {
-    pub(crate) fn of(value: &Value) -> Option<Self> {
+    pub(crate) fn from_value(value: &Value) -> Option<Self> {
         match value {
             Value::Node(id) => Some(Entity::Node(*id)),
             Value::Relationship(id) => Some(Entity::Relationship(*id)),
@@ -53,7 +53,7 @@ impl Entity {
     }
 }
 
-/// One thing on which the result of a statement depends.
+/// A dependency of a statement's result.
 #[derive(Clone, Debug)]
 pub enum Read {
     /// The existence and the labels of a node, but not its properties.
@@ -81,7 +81,7 @@ pub enum Read {
     NodesMatching(Option<Arc<str>>, Lookup),
     /// The same for the relationships of a type.
     RelationshipsMatching(Arc<str>, Lookup),
-    /// Only what is not transactional, such as the names of tokens. It conflicts with nothing.
+    /// Only non-transactional state, such as token names. Never conflicts.
     Names,
     /// Which indexes and constraints exist.
     Schema,
@@ -131,7 +131,7 @@ pub struct Lookup {
 
 impl Lookup {
     /// Returns a lookup that matches every entity with the key.
-    pub fn of_key(key: Arc<str>) -> Self {
+    pub fn for_key(key: Arc<str>) -> Self {
         Self { keys: Arc::from([key]), range: IndexRange::default() }
     }
 }

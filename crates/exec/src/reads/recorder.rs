@@ -17,7 +17,7 @@ pub enum IsolationLevel {
 }
 
 impl IsolationLevel {
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         match name {
             "serializable" => Some(Self::Serializable),
             "snapshot" => Some(Self::Snapshot),
@@ -86,7 +86,7 @@ impl ReadRecorder {
         if let Some(rights) = rights.filter(|rights| rights.read_scope() != ReadScope::Everything) {
             if self.count > 0 {
                 rights
-                    .labels_of_reads()
+                    .read_labels()
                     .for_each(|label| self.target().add(&Read::LabelChanges(Some(Arc::clone(label)))));
             }
             for reads in self.unvalidated.as_deref_mut().into_iter().chain([&mut self.validated]) {

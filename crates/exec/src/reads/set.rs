@@ -26,12 +26,12 @@ pub(super) struct Reads {
     pub(super) content: IdBitmap,
     pub(super) for_update: IdBitmap,
     pub(super) properties: ByName,
-    /// [`side_number`] by relationship type.
+    /// [`side_key`] by relationship type.
     pub(super) sides: ByName,
     /// The hashes of start and end nodes by relationship type.
     pub(super) pairs: ByName,
     pub(super) predicates: PredicateSet,
-    /// Holds [`kind_number`], and the hashes of the names of indexes.
+    /// Holds [`kind_key`], and the hashes of the names of indexes.
     pub(super) schema_of: IdBitmap,
     /// The hashes of the names.
     pub(super) label_changes: IdBitmap,
@@ -50,7 +50,7 @@ pub(super) struct ByName {
 
 impl ByName {
     fn entry(&mut self, name: &Arc<str>, entries_max: usize) -> &mut IdBitmap {
-        let at = self.named.iter().position(|(known, _)| known == name).unwrap_or(self.named.len());
+        let at = self.named.iter().position(|(existing, _)| existing == name).unwrap_or(self.named.len());
         if at == self.named.len() && at < READ_LIST_MAX.min(entries_max) {
             self.named.push((Arc::clone(name), IdBitmap::default()));
         }
@@ -68,11 +68,11 @@ impl ByName {
 
     /// Yields the bitmaps that apply to a name, or all of them.
     pub(super) fn bitmaps(&self, name: Option<&str>) -> impl Iterator<Item = &IdBitmap> {
-        self.bitmaps_where(move |known| name.is_none_or(|name| known == name))
+        self.bitmaps_where(move |existing| name.is_none_or(|name| existing == name))
     }
 
-    pub(super) fn bitmaps_where(&self, is_chosen: impl Fn(&str) -> bool) -> impl Iterator<Item = &IdBitmap> {
-        let named = self.named.iter().filter(move |(name, _)| is_chosen(name));
+    pub(super) fn bitmaps_where(&self, filter: impl Fn(&str) -> bool) -> impl Iterator<Item = &IdBitmap> {
+        let named = self.named.iter().filter(move |(name, _)| filter(name));
         named.map(|(_, ids)| ids).chain([&self.any])
     }
 
@@ -91,12 +91,12 @@ impl ByName {
     }
 }
 
-/// The high bits keep the update locks of sides apart from those of entities.
-pub(super) fn side_number(node: NodeId, direction: Direction) -> u64 {
+/// The high bits distinguish adjacency lock keys from entity lock keys.
+pub(super) fn side_key(node: NodeId, direction: Direction) -> u64 {
     node.0 | (1 + direction as u64) << 60
 }
 
-pub(super) fn kind_number(kind: EntityKind) -> u64 {
+pub(super) fn kind_key(kind: EntityKind) -> u64 {
     match kind {
         EntityKind::Node(label) => 2 * u64::from(label.0),
         EntityKind::Relationship(type_id) => 2 * u64::from(type_id.0) + 1,
@@ -119,7 +119,7 @@ impl Reads {
             Read::Content(entity) => self.content.insert(entity.number(), max),
             Read::ForUpdate(entity) => self.for_update.insert(entity.number(), max),
             Read::Adjacency(Side { node, direction, types }) => {
-                self.sides.insert(types.as_deref(), side_number(*node, *direction), max);
+                self.sides.insert(types.as_deref(), side_key(*node, *direction), max);
             }
             Read::AdjacencyTowards(Side { node, direction, types }, neighbor) => {
                 let ends =
@@ -136,7 +136,7 @@ impl Reads {
             Read::LabelChanges(name) => self.label_changes.insert(hash_of(name.as_ref()), max),
             Read::Names => {}
             Read::Schema => self.schema = true,
-            Read::SchemaOf(kind) => self.schema_of.insert(kind_number(*kind), max),
+            Read::SchemaOf(kind) => self.schema_of.insert(kind_key(*kind), max),
             Read::Index(name) => self.schema_of.insert(hash_of(name), max),
             Read::Everything => self.everything = true,
         }
@@ -144,8 +144,9 @@ impl Reads {
 
     fn extend(&mut self, other: &Self) {
         let max = self.entries_max;
-        self.rights
-            .take_if(|own| other.rights.as_ref().is_none_or(|other| other.read_scope() != own.read_scope()));
+        self.rights.take_if(|existing| {
+            other.rights.as_ref().is_none_or(|other| other.read_scope() != existing.read_scope())
+        });
         self.existence.extend(&other.existence, max);
         self.content.extend(&other.content, max);
         self.for_update.extend(&other.for_update, max);
@@ -180,8 +181,8 @@ impl ReadSet {
     /// Merges another set, copying on write.
     pub fn extend(&mut self, other: &ReadSet) {
         match (&mut self.0, &other.0) {
-            (Some(own), Some(more)) => Arc::make_mut(own).extend(more),
-            (own @ None, more) => own.clone_from(more),
+            (Some(existing), Some(incoming)) => Arc::make_mut(existing).extend(incoming),
+            (existing @ None, incoming) => existing.clone_from(incoming),
             (_, None) => {}
         }
     }
@@ -212,7 +213,7 @@ impl ReadSet {
                 let equal: Vec<Value> = index.keys.iter().map(|key| entity.property(after, *key)).collect();
                 let range = IndexRange { equal, ..IndexRange::default() };
                 reads.predicates.add_shaped(
-                    PredicateShape::of_index(index, after),
+                    PredicateShape::for_index(index, after),
                     &range,
                     reads.entries_max,
                 );

@@ -22,19 +22,19 @@ fn ids() -> impl Strategy<Value = Vec<u64>> {
 proptest! {
     #[test]
     fn a_bitmap_is_exact_within_its_limit(left in ids(), right in ids()) {
-        let (set, listed) = (bitmap(&left, 60), BTreeSet::from_iter(&left));
-        prop_assert!(right.iter().all(|id| set.contains(*id) == listed.contains(id)));
-        let common = right.iter().copied().filter(|id| listed.contains(id)).min();
+        let (set, iterated) = (bitmap(&left, 60), BTreeSet::from_iter(&left));
+        prop_assert!(right.iter().all(|id| set.contains(*id) == iterated.contains(id)));
+        let common = right.iter().copied().filter(|id| iterated.contains(id)).min();
         prop_assert_eq!(set.first_common(&bitmap(&right, 60)), common);
     }
 
     #[test]
     fn a_coarse_bitmap_loses_no_id(left in ids(), right in ids(), limits in (1..40_usize, 1..40_usize)) {
-        let (mut set, more) = (bitmap(&left, limits.0), bitmap(&right, limits.1));
-        prop_assert!(set.first_common(&more).is_some() || !left.iter().any(|id| right.contains(id)));
+        let (mut set, incoming) = (bitmap(&left, limits.0), bitmap(&right, limits.1));
+        prop_assert!(set.first_common(&incoming).is_some() || !left.iter().any(|id| right.contains(id)));
         let sorted = Vec::from_iter(BTreeSet::from_iter(right.iter().copied()));
         prop_assert_eq!(set.contains_any(&sorted), right.iter().any(|id| set.contains(*id)));
-        set.extend(&more, limits.0);
+        set.extend(&incoming, limits.0);
         prop_assert!(left.iter().chain(&right).all(|id| set.contains(*id)));
     }
 }
@@ -86,7 +86,7 @@ fn a_large_commit_affects_only_the_readers_of_its_keys_and_end_nodes() {
     let changes = ChangeSet::new(&effects, &before, &after, usize::MAX);
     let affects = |read| changes.may_affect(&ReadSet::from_iter([read]));
     let lookup = |value| {
-        let mut lookup = Lookup::of_key("x".into());
+        let mut lookup = Lookup::for_key("x".into());
         lookup.range.equal.push(Value::Integer(value));
         Read::NodesMatching(Some("x".into()), lookup)
     };

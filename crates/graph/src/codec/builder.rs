@@ -6,7 +6,7 @@ use samyama_bytes::{WriteBytes, to_borsh};
 
 use super::effect::put_properties;
 use super::snapshot::{
-    END, HEADER, Header, MAGIC, NODES, RELATIONSHIPS, SECTION_BYTES, TOKENS, VERSION, section_head,
+    END, HEADER, Header, MAGIC, NODES, RELATIONSHIPS, SECTION_BYTES, TOKENS, VERSION, section_header,
 };
 use crate::fingerprint::{Fact, FactHasher};
 use crate::{KeyId, LabelId, NodeId, TokenKind, TypeId, Value};
@@ -109,7 +109,7 @@ impl SnapshotBuilder {
 
     /// Returns the snapshot trailer.
     pub fn end() -> Vec<u8> {
-        section_head(END, &[])
+        section_header(END, &[])
     }
 
     fn track_fact(&mut self, fact: &FactHasher) {
@@ -136,6 +136,6 @@ impl SnapshotBuilder {
 }
 
 fn put_section(out: &mut Vec<u8>, kind: u8, records: &[u8]) {
-    out.put_slice(&section_head(kind, records));
+    out.put_slice(&section_header(kind, records));
     out.put_slice(records);
 }

@@ -106,7 +106,7 @@ pub(super) fn put_properties(out: &mut Vec<u8>, properties: &[(KeyId, Value)]) {
 
 /// Like [`put_properties`], but unpacks one value at a time.
 pub(super) fn put_stored_properties(out: &mut Vec<u8>, store: &PropertyStore, id: u64) {
-    put_pairs(out, store.borrowed(id).count(), store.of(id));
+    put_pairs(out, store.borrowed(id).count(), store.iter(id));
 }
 
 fn put_pairs(out: &mut Vec<u8>, count: usize, pairs: impl Iterator<Item = (KeyId, impl Borrow<Value>)>) {

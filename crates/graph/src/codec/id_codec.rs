@@ -39,7 +39,7 @@ impl NodePositions {
         Self(pages)
     }
 
-    pub(super) fn of(&self, node: NodeId) -> u64 {
+    pub(super) fn get(&self, node: NodeId) -> u64 {
         let (number, slot) = locate(node.0);
         let Some([before, mask]) = self.0.get(number) else {
             panic!("a relationship references missing node {}", node.0)

@@ -19,7 +19,7 @@ pub(super) struct LoadedRecords {
     properties: Vec<(KeyId, Value)>,
 }
 
-/// The fields `labels` and `properties` say how many items of those lists belong to the record.
+/// `labels` and `properties` are the record's item counts in those lists.
 enum LoadedRecord {
     Token(TokenKind, Box<str>),
     Node {
@@ -98,7 +98,7 @@ impl Loader {
         for record in section.records {
             match record {
                 LoadedRecord::Token(kind, name) => {
-                    let id = graph.tokens.of(kind).len();
+                    let id = graph.tokens.names(kind).len();
                     graph.change(&Effect::CreateToken { kind, id, name: name.into() })?;
                 }
                 LoadedRecord::Node { id, labels, properties } => {

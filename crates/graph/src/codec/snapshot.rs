@@ -28,7 +28,7 @@ const SECTION_BYTES_MAX: usize = 1 << 30;
 const _: () = assert!(2 * crate::limits::ENTITY_BYTES_MAX as usize + 2 * SECTION_BYTES <= SECTION_BYTES_MAX);
 
 /// A section begins with its kind, its length and its checksum.
-const SECTION_HEAD_BYTES: usize = 1 + 4 + 4;
+const SECTION_HEADER_BYTES: usize = 1 + 4 + 4;
 
 pub(super) const HEADER: u8 = 1;
 pub(super) const TOKENS: u8 = 2;
@@ -57,7 +57,7 @@ pub fn write_snapshot(view: &View, out: &mut dyn Write) -> io::Result<()> {
     let mut sections = Sections { out, buffer: to_borsh(&header), kind: HEADER };
     sections.begin(TOKENS)?;
     for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
-        for name in graph.tokens.of(kind).iter() {
+        for name in graph.tokens.names(kind).iter() {
             sections.buffer.push(kind as u8);
             sections.buffer.put_str(name);
             sections.flush_if_full()?;
@@ -107,7 +107,7 @@ fn write_relationships(graph: &Graph, sections: &mut Sections<'_>) -> io::Result
         }
         let out = &mut sections.buffer;
         gaps.put(id, out);
-        for number in [positions.of(ends.start), positions.of(ends.end), ends.type_id.0.into()] {
+        for number in [positions.get(ends.start), positions.get(ends.end), ends.type_id.0.into()] {
             out.put_uint(number);
         }
         put_stored_properties(out, &graph.relationship_properties, id);
@@ -138,7 +138,7 @@ impl Sections<'_> {
         if self.buffer.len() > SECTION_BYTES_MAX {
             return Err(FormatError("a record exceeds the size limit of a snapshot section".into()).into());
         }
-        self.out.write_all(&section_head(self.kind, &self.buffer))?;
+        self.out.write_all(&section_header(self.kind, &self.buffer))?;
         self.out.write_all(&self.buffer)?;
         self.buffer.clear();
         self.buffer.shrink_to(2 * SECTION_BYTES);
@@ -146,7 +146,7 @@ impl Sections<'_> {
     }
 }
 
-pub(super) fn section_head(kind: u8, bytes: &[u8]) -> Vec<u8> {
+pub(super) fn section_header(kind: u8, bytes: &[u8]) -> Vec<u8> {
     to_borsh(&(kind, bytes.len() as u32, section_crc(kind, bytes)))
 }
 
@@ -236,15 +236,15 @@ fn from_apply_error(error: ApplyError) -> io::Error {
     corrupt(error.to_string())
 }
 
-fn corrupt(what: impl Into<String>) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("the graph snapshot is corrupt: {}", what.into()))
+fn corrupt(reason: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("the graph snapshot is corrupt: {}", reason.into()))
 }
 
 fn read_section(input: &mut dyn Read) -> io::Result<(u8, Vec<u8>)> {
-    let mut head = [0; SECTION_HEAD_BYTES];
-    input.read_exact(&mut head)?;
-    let mut head = &head[..];
-    let (kind, len, crc) = (head.take_u8()?, head.take_u32()? as usize, head.take_u32()?);
+    let mut header = [0; SECTION_HEADER_BYTES];
+    input.read_exact(&mut header)?;
+    let mut header = &header[..];
+    let (kind, len, crc) = (header.take_u8()?, header.take_u32()? as usize, header.take_u32()?);
     if len > SECTION_BYTES_MAX {
         return Err(corrupt(format!("invalid section length: {len} bytes")));
     }

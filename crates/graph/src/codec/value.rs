@@ -21,63 +21,63 @@ pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
     match value {
         Value::Null => out.push(0),
         Value::Boolean(x) => out.push(1 + u8::from(*x)),
-        Value::Integer(x) => tagged(out, 3, |out| out.put_int(*x)),
-        Value::Float(x) => tagged(out, 4, |out| out.put_f64(*x)),
-        Value::String(x) => tagged(out, 5, |out| out.put_str(x)),
-        Value::Bytes(x) => tagged(out, 6, |out| out.put_bytes(x)),
+        Value::Integer(x) => put_tagged(out, 3, |out| out.put_int(*x)),
+        Value::Float(x) => put_tagged(out, 4, |out| out.put_f64(*x)),
+        Value::String(x) => put_tagged(out, 5, |out| out.put_str(x)),
+        Value::Bytes(x) => put_tagged(out, 6, |out| out.put_bytes(x)),
         Value::List(items)
             if items.len() >= SINGLES_MIN && items.iter().all(|item| as_single(item).is_some()) =>
         {
-            tagged(out, 20, |out| {
+            put_tagged(out, 20, |out| {
                 out.put_uint(items.len() as u64);
                 out.extend(items.iter().filter_map(as_single).flat_map(f32::to_le_bytes));
             })
         }
-        Value::List(items) => tagged(out, 7, |out| {
+        Value::List(items) => put_tagged(out, 7, |out| {
             out.put_uint(items.len() as u64);
             items.iter().for_each(|item| encode_value(item, out));
         }),
-        Value::Map(map) => tagged(out, 8, |out| {
+        Value::Map(map) => put_tagged(out, 8, |out| {
             out.put_uint(map.len() as u64);
             for (key, value) in map.iter() {
                 out.put_str(key);
                 encode_value(value, out);
             }
         }),
-        Value::Node(id) => tagged(out, 9, |out| out.put_uint(id.0)),
-        Value::Relationship(id) => tagged(out, 10, |out| out.put_uint(id.0)),
-        Value::VirtualRelationship(relationship) => tagged(out, 19, |out| {
+        Value::Node(id) => put_tagged(out, 9, |out| out.put_uint(id.0)),
+        Value::Relationship(id) => put_tagged(out, 10, |out| out.put_uint(id.0)),
+        Value::VirtualRelationship(relationship) => put_tagged(out, 19, |out| {
             out.put_int(relationship.id);
             out.put_uint(relationship.start.0);
             out.put_uint(relationship.end.0);
             out.put_str(&relationship.type_name);
             encode_value(&Value::Map(Arc::clone(&relationship.properties)), out);
         }),
-        Value::Path(path) => tagged(out, 11, |out| encode_path(path, out)),
+        Value::Path(path) => put_tagged(out, 11, |out| encode_path(path, out)),
         // Only statements on composite databases have copies. These have no log, and copies cannot be stored.
         Value::Copied(_) => encode_value(&Value::Null, out),
-        Value::Date(x) => tagged(out, 12, |out| out.put_int(x.days)),
-        Value::LocalTime(x) => tagged(out, 13, |out| out.put_uint(x.nanoseconds)),
-        Value::Time(x) => tagged(out, 14, |out| {
+        Value::Date(x) => put_tagged(out, 12, |out| out.put_int(x.days)),
+        Value::LocalTime(x) => put_tagged(out, 13, |out| out.put_uint(x.nanoseconds)),
+        Value::Time(x) => put_tagged(out, 14, |out| {
             out.put_uint(x.nanoseconds);
             out.put_int(i64::from(x.offset_seconds));
         }),
-        Value::LocalDateTime(x) => tagged(out, 15, |out| {
+        Value::LocalDateTime(x) => put_tagged(out, 15, |out| {
             out.put_int(x.seconds);
             out.put_uint(u64::from(x.nanoseconds));
         }),
-        Value::DateTime(x) => tagged(out, 16, |out| encode_date_time(x, out)),
-        Value::Duration(x) => tagged(out, 17, |out| {
+        Value::DateTime(x) => put_tagged(out, 16, |out| encode_date_time(x, out)),
+        Value::Duration(x) => put_tagged(out, 17, |out| {
             [x.months, x.days, x.seconds, i64::from(x.nanoseconds)]
                 .into_iter()
                 .for_each(|part| out.put_int(part));
         }),
-        Value::Point(x) => tagged(out, 18, |out| encode_point(x, out)),
-        Value::Vector(x) => tagged(out, 21, |out| {
+        Value::Point(x) => put_tagged(out, 18, |out| encode_point(x, out)),
+        Value::Vector(x) => put_tagged(out, 21, |out| {
             out.push(x.coordinate_type() as u8);
             out.put_bytes(x.bytes());
         }),
-        Value::Uuid(x) => tagged(out, 22, |out| out.extend(x)),
+        Value::Uuid(x) => put_tagged(out, 22, |out| out.extend(x)),
     }
 }
 
@@ -86,7 +86,7 @@ fn as_single(value: &Value) -> Option<f32> {
     Some(*number as f32).filter(|single| f64::from(*single) == *number)
 }
 
-fn tagged(out: &mut Vec<u8>, tag: u8, rest: impl FnOnce(&mut Vec<u8>)) {
+fn put_tagged(out: &mut Vec<u8>, tag: u8, rest: impl FnOnce(&mut Vec<u8>)) {
     out.push(tag);
     rest(out);
 }

@@ -107,13 +107,13 @@ impl Analyzer {
         &ANALYZERS
     }
 
-    pub fn named(name: &str) -> Option<&'static Analyzer> {
+    pub fn by_name(name: &str) -> Option<&'static Analyzer> {
         Self::all().iter().find(|analyzer| analyzer.name == name)
     }
 
     /// Falls back to the default for an analyzer added in a later version.
-    pub(crate) fn named_or_default(name: &str) -> &'static Analyzer {
-        Self::named(name).unwrap_or_else(|| Self::named_or_default(DEFAULT_ANALYZER))
+    pub(crate) fn by_name_or_default(name: &str) -> &'static Analyzer {
+        Self::by_name(name).unwrap_or_else(|| Self::by_name_or_default(DEFAULT_ANALYZER))
     }
 
     pub fn description(&self) -> String {
@@ -162,11 +162,15 @@ impl Analyzer {
         };
         match self.method {
             Method::Whole => token(&text[..text.floor_char_boundary(TERM_BYTES_MAX)]),
-            Method::Whitespace => text.split(is_java_whitespace).for_each(|run| tokenizer::cut(run, token)),
-            Method::UnicodeWhitespace => text.split_whitespace().for_each(|run| tokenizer::cut(run, token)),
+            Method::Whitespace => {
+                text.split(is_java_whitespace).for_each(|run| tokenizer::split_long(run, token))
+            }
+            Method::UnicodeWhitespace => {
+                text.split_whitespace().for_each(|run| tokenizer::split_long(run, token))
+            }
             Method::Letters => text
                 .split(|character: char| !character.is_alphabetic())
-                .for_each(|run| tokenizer::cut(run, token)),
+                .for_each(|run| tokenizer::split_long(run, token)),
             Method::Bigrams => tokenizer::bigrams(&normalize_width(text), token),
             Method::Standard | Method::Folding | Method::Stemming(_) => tokenizer::standard(text, token),
         }
@@ -174,8 +178,8 @@ impl Analyzer {
     }
 
     /// Returns None for a stop word.
-    fn word(&self, piece: &str) -> Option<String> {
-        let word = self.normalize(piece);
+    fn word(&self, token: &str) -> Option<String> {
+        let word = self.normalize(token);
         let Method::Stemming(language) = self.method else {
             return (!self.stop_set.contains(word.as_str())).then_some(word);
         };
@@ -242,7 +246,7 @@ mod tests {
 
     fn words(analyzer: &str, text: &str) -> Vec<String> {
         let mut words = Vec::new();
-        Analyzer::named_or_default(analyzer).analyze(text, &mut |word, _| words.push(word.to_owned()));
+        Analyzer::by_name_or_default(analyzer).analyze(text, &mut |word, _| words.push(word.to_owned()));
         words
     }
 
@@ -291,7 +295,7 @@ mod tests {
 
     /// Analysis runs while applying the log, where a panic would crash the node.
     #[test]
-    fn no_word_makes_a_stemmer_panic() {
+    fn stemmers_never_panic() {
         assert_eq!(words("greek", "ισαισα αντίθετε").len(), 2);
         let mut state = 1_u64;
         let mut below = |limit: usize| {

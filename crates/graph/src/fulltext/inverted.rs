@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::postings::{BlockWriter, Posting, PostingBlock, encode_positions, head_of, norm_of_length};
+use super::postings::{BlockWriter, Posting, PostingBlock, encode_positions, norm_of_length, term_prefix};
 use super::{Analyzer, texts};
 use crate::Value;
 use crate::store::sorted_set::{Items, SortedSet};
@@ -68,12 +68,12 @@ impl Vocabulary {
         let length = occurrences.len() as u32;
         occurrences.push((self.number(LENGTH_TERM), length));
         occurrences.sort_unstable();
-        for same in occurrences.chunk_by(|a, b| a.0 == b.0) {
+        for group in occurrences.chunk_by(|a, b| a.0 == b.0) {
             encoded.clear();
-            encode_positions(same.iter().map(|(_, position)| *position), &mut encoded);
+            encode_positions(group.iter().map(|(_, position)| *position), &mut encoded);
             visit(
-                same[0].0 as usize,
-                self.terms[same[0].0 as usize].as_bytes(),
+                group[0].0 as usize,
+                self.terms[group[0].0 as usize].as_bytes(),
                 norm_of_length(length),
                 &encoded,
             );
@@ -157,8 +157,8 @@ impl InvertedIndex {
 
     /// Yields blocks starting at the one that covers this term and entity.
     pub(crate) fn blocks_from(&self, term: &[u8], id: u64) -> Blocks<'_> {
-        let head = head_of(term);
-        self.blocks.after(|block| block.compare_term(head, term).then(block.id_max.cmp(&id)).is_lt())
+        let prefix = term_prefix(term);
+        self.blocks.after(|block| block.compare_term(prefix, term).then(block.id_max.cmp(&id)).is_lt())
     }
 
     fn all(&self) -> impl Iterator<Item = (&[u8], (u64, u8, &[u8]))> {
@@ -187,7 +187,7 @@ mod tests {
 
     #[test]
     fn incremental_updates_match_a_bulk_build() {
-        let (analyzer, mut model) = (Analyzer::named_or_default("whitespace"), BTreeMap::new());
+        let (analyzer, mut model) = (Analyzer::by_name_or_default("whitespace"), BTreeMap::new());
         let mut index = InvertedIndex::build(analyzer, std::iter::empty());
         for round in 0..3_000_u64 {
             let id = round * round % 701 * 15_000_000;

@@ -22,7 +22,7 @@ type PostingRecord = [u8; 8];
 #[derive(Clone, Default)]
 pub(crate) struct PostingBlock {
     /// The first bytes of the term decide most comparisons without a cache miss.
-    head: u64,
+    prefix: u64,
     /// Greater ids belong to a later block.
     pub(crate) id_max: u64,
     /// The upper half, which all ids of a block share.
@@ -62,7 +62,7 @@ pub const fn length_of_norm(norm: u8) -> u32 {
     }
 }
 
-pub(crate) fn head_of(term: &[u8]) -> u64 {
+pub(crate) fn term_prefix(term: &[u8]) -> u64 {
     u64::from_be_bytes(std::array::from_fn(|at| term.get(at).copied().unwrap_or(0)))
 }
 
@@ -87,9 +87,9 @@ impl PostingBlock {
         &self.data()[..self.term_bytes.into()]
     }
 
-    /// Compares this block's term with another term whose [`head_of`] is `head`.
+    /// Compares this block's term with another term whose [`term_prefix`] is `prefix`.
     #[inline]
-    pub(crate) fn compare_term(&self, head: u64, term: &[u8]) -> Ordering {
+    pub(crate) fn compare_term(&self, prefix: u64, term: &[u8]) -> Ordering {
         let by_rest = || {
             if term.len() < size_of::<u64>() {
                 usize::from(self.term_bytes).cmp(&term.len())
@@ -97,7 +97,7 @@ impl PostingBlock {
                 self.term().cmp(term)
             }
         };
-        self.head.cmp(&head).then_with(by_rest)
+        self.prefix.cmp(&prefix).then_with(by_rest)
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -136,9 +136,9 @@ impl PostingBlock {
 
 impl Ord for PostingBlock {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.head
-            .cmp(&other.head)
-            .then_with(|| self.compare_term(other.head, other.term()))
+        self.prefix
+            .cmp(&other.prefix)
+            .then_with(|| self.compare_term(other.prefix, other.term()))
             .then(self.id_max.cmp(&other.id_max))
     }
 }
@@ -225,7 +225,7 @@ impl BlockWriter {
         self.records.first()?;
         let data = Some([term, self.records.as_flattened(), &self.positions].concat().into());
         let block = PostingBlock {
-            head: head_of(term),
+            prefix: term_prefix(term),
             id_max,
             id_high: self.id_high,
             term_bytes: term.len() as u16,

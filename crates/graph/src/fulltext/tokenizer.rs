@@ -28,19 +28,19 @@ fn is_cjk(character: char) -> bool {
 
 pub(super) fn standard(text: &str, emit: &mut dyn FnMut(&str)) {
     if text.is_ascii() {
-        return text.unicode_words().for_each(|word| cut(word, emit));
+        return text.unicode_words().for_each(|word| split_long(word, emit));
     }
     let mut segments = text.split_word_bound_indices().peekable();
     while let Some((start, mut token)) = segments.next() {
-        while let Some((at, more)) = segments.next_if(|(_, next)| {
+        while let Some((at, segment)) = segments.next_if(|(_, next)| {
             token.starts_with(is_southeast_asian) && next.starts_with(is_southeast_asian)
         }) {
-            token = &text[start..at + more.len()];
+            token = &text[start..at + segment.len()];
         }
         if token.bytes().any(|byte| byte.is_ascii_alphanumeric())
             || (!token.is_ascii() && TOKEN_CHARACTER.is_match(token))
         {
-            cut(token, emit);
+            split_long(token, emit);
         }
     }
 }
@@ -57,7 +57,7 @@ pub(super) fn bigrams(mut text: &str, emit: &mut dyn FnMut(&str)) {
     }
 }
 
-pub(super) fn cut(mut token: &str, emit: &mut dyn FnMut(&str)) {
+pub(super) fn split_long(mut token: &str, emit: &mut dyn FnMut(&str)) {
     while token.len() > TOKEN_CHARACTERS_MAX
         && let Some((end, _)) = token.char_indices().nth(TOKEN_CHARACTERS_MAX)
     {

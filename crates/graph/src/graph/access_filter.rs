@@ -13,42 +13,46 @@ use crate::security::rights::Rights;
 use crate::store::record::{NodeRecord, RelationshipEnds};
 use crate::{Adjacent, Direction, EntityKind, Graph, KeyId, LabelId, NodeId, RelationshipId, TypeId};
 
-/// What the reader of a graph may see.
+/// A reader's visibility rules.
 #[derive(Clone)]
 pub(crate) struct AccessFilter {
     resolved: Arc<ResolvedPrivileges>,
     /// Nodes from this id up were created by the current statement and are always visible to it.
-    own_nodes: u64,
+    first_new_node: u64,
     /// The same for relationships.
-    own_relationships: u64,
+    first_new_relationship: u64,
 }
 
 impl AccessFilter {
-    pub(super) fn new(resolved: Arc<ResolvedPrivileges>, own_nodes: u64, own_relationships: u64) -> Self {
-        Self { resolved, own_nodes, own_relationships }
+    pub(super) fn new(
+        resolved: Arc<ResolvedPrivileges>,
+        first_new_node: u64,
+        first_new_relationship: u64,
+    ) -> Self {
+        Self { resolved, first_new_node, first_new_relationship }
     }
 
     /// Returns the access filter for a graph that does not change. None if the user may see everything.
-    pub(crate) fn of_view(resolved: Arc<ResolvedPrivileges>) -> Option<Self> {
+    pub(crate) fn for_view(resolved: Arc<ResolvedPrivileges>) -> Option<Self> {
         resolved.hides().then(|| Self::new(resolved, u64::MAX, u64::MAX))
     }
 
-    fn sees_node(&self, id: u64, node: &NodeRecord) -> bool {
-        self.resolved.nodes.allows_any(node.labels.as_slice()) || id >= self.own_nodes
+    fn can_see_node(&self, id: u64, node: &NodeRecord) -> bool {
+        self.resolved.nodes.allows_any(node.labels.as_slice()) || id >= self.first_new_node
     }
 
-    fn sees_relationship(&self, graph: &Graph, id: u64, record: RelationshipEnds) -> bool {
-        let sees_end = |NodeId(id)| {
+    fn can_see_relationship(&self, graph: &Graph, id: u64, record: RelationshipEnds) -> bool {
+        let can_see_endpoint = |NodeId(id)| {
             self.resolved.nodes.is_unlimited()
-                || graph.nodes.get(id).is_some_and(|node| self.sees_node(id, node))
+                || graph.nodes.get(id).is_some_and(|node| self.can_see_node(id, node))
         };
-        let sees_type =
-            self.resolved.relationships.allows_any(&[record.type_id]) || id >= self.own_relationships;
-        sees_type && sees_end(record.start) && sees_end(record.end)
+        let can_see_type =
+            self.resolved.relationships.allows_any(&[record.type_id]) || id >= self.first_new_relationship;
+        can_see_type && can_see_endpoint(record.start) && can_see_endpoint(record.end)
     }
 
     /// Returns whether all existing relationships of a type are visible if their nodes are.
-    fn sees_type(&self, type_id: TypeId) -> bool {
+    fn can_see_type(&self, type_id: TypeId) -> bool {
         self.resolved.relationships.allows_any(&[type_id])
     }
 }
@@ -71,40 +75,42 @@ impl Graph {
     /// Returns the node if it exists and is not hidden.
     #[inline]
     pub(crate) fn visible_node(&self, id: NodeId) -> Option<&NodeRecord> {
-        self.node(id).filter(|node| self.filter.as_ref().is_none_or(|filter| filter.sees_node(id.0, node)))
+        self.node(id).filter(|node| self.filter.as_ref().is_none_or(|filter| filter.can_see_node(id.0, node)))
     }
 
     /// Returns the relationship if it exists and is not hidden.
     #[inline]
     pub(crate) fn visible_relationship(&self, id: RelationshipId) -> Option<RelationshipEnds> {
         let record = self.relationships.get(id.0)?;
-        let is_seen = self.filter.as_ref().is_none_or(|filter| filter.sees_relationship(self, id.0, record));
-        is_seen.then_some(record)
+        let is_visible =
+            self.filter.as_ref().is_none_or(|filter| filter.can_see_relationship(self, id.0, record));
+        is_visible.then_some(record)
     }
 
     /// Returns false if the node or its property is hidden.
-    pub(crate) fn reads_node_key(&self, id: NodeId, key: KeyId) -> bool {
+    pub(crate) fn can_read_node_key(&self, id: NodeId, key: KeyId) -> bool {
         let Some(filter) = &self.filter else { return true };
         self.visible_node(id).is_some_and(|node| {
-            id.0 >= filter.own_nodes || filter.resolved.node_properties.allows(node.labels.as_slice(), key)
+            id.0 >= filter.first_new_node
+                || filter.resolved.node_properties.allows(node.labels.as_slice(), key)
         })
     }
 
     /// Returns whether the relationship is visible and its property may be read.
-    pub(crate) fn reads_relationship_key(&self, id: RelationshipId, key: KeyId) -> bool {
+    pub(crate) fn can_read_relationship_key(&self, id: RelationshipId, key: KeyId) -> bool {
         let Some(filter) = &self.filter else { return true };
         self.visible_relationship(id).is_some_and(|record| {
-            id.0 >= filter.own_relationships
+            id.0 >= filter.first_new_relationship
                 || filter.resolved.relationship_properties.allows(&[record.type_id], key)
         })
     }
 
     /// Returns whether the user may read properties with this name anywhere. The names of other properties are
     /// not shown to the user.
-    pub fn shows_property_key(&self, key: KeyId) -> bool {
+    pub fn is_key_visible(&self, key: KeyId) -> bool {
         self.filter.as_ref().is_none_or(|filter| {
-            filter.resolved.node_properties.allows_somewhere(key)
-                || filter.resolved.relationship_properties.allows_somewhere(key)
+            filter.resolved.node_properties.allows_for_any(key)
+                || filter.resolved.relationship_properties.allows_for_any(key)
         })
     }
 
@@ -113,7 +119,7 @@ impl Graph {
         self.filter.is_some()
     }
 
-    /// Returns the same graph for a reader who may see everything.
+    /// Returns the same graph without its access filter.
     pub fn unrestricted(&self) -> Graph {
         Graph { filter: None, ..self.clone() }
     }
@@ -129,12 +135,12 @@ impl Graph {
 
     pub(crate) fn count_visible_type(&self, filter: &AccessFilter, type_id: TypeId) -> u64 {
         let Some(set) = self.by_type.get(usize::from(type_id.0)) else { return 0 };
-        let sees_type = filter.sees_type(type_id);
-        if sees_type && filter.resolved.nodes.is_unlimited() {
+        let can_see_type = filter.can_see_type(type_id);
+        if can_see_type && filter.resolved.nodes.is_unlimited() {
             return set.len();
         }
         // For a hidden type, only relationships created by this statement are visible.
-        let from = if sees_type { 0 } else { filter.own_relationships };
+        let from = if can_see_type { 0 } else { filter.first_new_relationship };
         set.count_from(from, |id| self.visible_relationship(RelationshipId(id)).is_some())
     }
 
@@ -147,13 +153,13 @@ impl Graph {
     ) -> u64 {
         let is_simple = |type_id| {
             filter.resolved.nodes.is_unlimited()
-                && (filter.sees_type(type_id) || filter.own_relationships >= self.next_relationship)
+                && (filter.can_see_type(type_id) || filter.first_new_relationship >= self.next_relationship)
         };
         match type_id {
             Some(type_id) if is_simple(type_id) => {
                 let key = (label, direction, Some(type_id));
                 let count = self.pattern_counts.get(key);
-                if filter.sees_type(type_id) { count } else { 0 }
+                if filter.can_see_type(type_id) { count } else { 0 }
             }
             None if filter.resolved.nodes.is_unlimited() => {
                 let types = (0..self.by_type.len()).map(|id| TypeId(id as u16));
@@ -162,8 +168,8 @@ impl Graph {
             _ => {
                 let Some(set) = self.by_label.get(usize::from(label.0)) else { return 0 };
                 // Scan the smaller of the label and the type.
-                if let Some(of_type) = type_id.and_then(|type_id| self.by_type.get(usize::from(type_id.0)))
-                    && of_type.len() < set.len()
+                if let Some(members) = type_id.and_then(|type_id| self.by_type.get(usize::from(type_id.0)))
+                    && members.len() < set.len()
                 {
                     let has_label = |ends: RelationshipEnds| {
                         self.has_label(
@@ -171,7 +177,7 @@ impl Graph {
                             label,
                         )
                     };
-                    return of_type.count_from(0, |id| {
+                    return members.count_from(0, |id| {
                         self.visible_relationship(RelationshipId(id)).is_some_and(has_label)
                     });
                 }
@@ -182,14 +188,14 @@ impl Graph {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------ indexes
+    // Indexes
 
     /// Returns whether the reader may know that this entity has values for these keys.
-    pub(crate) fn sees_values(&self, entity: EntityKind, id: u64, keys: &[KeyId]) -> bool {
+    pub(crate) fn can_read_values(&self, entity: EntityKind, id: u64, keys: &[KeyId]) -> bool {
         match entity {
-            EntityKind::Node(_) => keys.iter().all(|key| self.reads_node_key(NodeId(id), *key)),
+            EntityKind::Node(_) => keys.iter().all(|key| self.can_read_node_key(NodeId(id), *key)),
             EntityKind::Relationship(_) => {
-                keys.iter().all(|key| self.reads_relationship_key(RelationshipId(id), *key))
+                keys.iter().all(|key| self.can_read_relationship_key(RelationshipId(id), *key))
             }
         }
     }
@@ -199,7 +205,7 @@ impl Graph {
         let definition = &index.definition;
         let (mut count, mut distinct, mut last) = (0, 0, Vec::new());
         index.for_each(|key, id| {
-            if self.sees_values(definition.entity, id, &definition.keys) {
+            if self.can_read_values(definition.entity, id, &definition.keys) {
                 count += 1;
                 distinct += u64::from(last != key);
                 key.clone_into(&mut last);
@@ -211,7 +217,7 @@ impl Graph {
 
 impl Rights {
     /// Returns whether the user may see all of a graph.
-    pub fn show_all_of(&self, graph: &Graph) -> bool {
+    pub fn can_read_all(&self, graph: &Graph) -> bool {
         !self.resolved(&graph.tokens).hides()
     }
 }

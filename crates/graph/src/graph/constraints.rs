@@ -41,7 +41,7 @@ impl ConstraintDefinition {
     ) -> Result<(), ApplyError> {
         let violation =
             ids.find_map(|id| self.violation(id, |key| source.properties.get(id, key).to_value()));
-        violation.map_or(Ok(()), |violation| Err(ApplyError::RuleViolated(violation)))
+        violation.map_or(Ok(()), |violation| Err(ApplyError::ConstraintViolated(violation)))
     }
 
     fn violation(&self, entity: u64, property: impl Fn(KeyId) -> Value) -> Option<Violation> {
@@ -52,8 +52,8 @@ impl ConstraintDefinition {
 
 impl Graph {
     /// Returns true if there is any constraint other than uniqueness.
-    pub fn has_rules(&self) -> bool {
-        self.rules > 0
+    pub fn has_property_constraints(&self) -> bool {
+        self.property_constraints > 0
     }
 
     /// Returns the first existence or type constraint that this node violates.
@@ -77,7 +77,7 @@ impl Graph {
     }
 
     /// Checks that all entities satisfy all constraints. This is part of the self-check.
-    pub(crate) fn verify_rules(&self) -> Result<(), String> {
+    pub(crate) fn verify_constraints(&self) -> Result<(), String> {
         for constraint in self.constraints.iter() {
             let source = self.source_of([constraint.entity], &constraint.keys);
             constraint.check(&source, source.scan(&|_| true)).map_err(|error| error.to_string())?;

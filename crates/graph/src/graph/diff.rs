@@ -26,8 +26,8 @@ impl Graph {
                 .filter(move |id| nodes.iter().all(|set| set.contains(*id)))
                 .map(move |id| Difference::Label(NodeId(id), LabelId(label as u16)))
         });
-        let of_nodes = changed_properties([&self.node_properties, &newer.node_properties], nodes);
-        let of_relationships = changed_properties(
+        let node_changes = changed_properties([&self.node_properties, &newer.node_properties], nodes);
+        let relationship_changes = changed_properties(
             [&self.relationship_properties, &newer.relationship_properties],
             relationships,
         );
@@ -38,9 +38,10 @@ impl Graph {
                     .map(|id| Difference::Relationship(RelationshipId(id))),
             )
             .chain(labels)
-            .chain(of_nodes.map(|(id, key)| Difference::NodeProperty(NodeId(id), key)))
+            .chain(node_changes.map(|(id, key)| Difference::NodeProperty(NodeId(id), key)))
             .chain(
-                of_relationships.map(|(id, key)| Difference::RelationshipProperty(RelationshipId(id), key)),
+                relationship_changes
+                    .map(|(id, key)| Difference::RelationshipProperty(RelationshipId(id), key)),
             )
     }
 }

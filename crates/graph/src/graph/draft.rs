@@ -41,13 +41,13 @@ impl View {
 
     /// Returns the graph without its nodes and relationships. It stands in for this graph while a newer one is loaded:
     /// queries can be planned, and the fingerprint and the transaction number stay the same.
-    pub fn outline(&self) -> View {
+    pub fn schema_only(&self) -> View {
         let mut graph = Graph {
             tokens: self.tokens.clone(),
             by_label: self.by_label.iter().map(|_| IdSet::default()).collect(),
             by_type: self.by_type.iter().map(|_| IdSet::default()).collect(),
 
-            is_outline: true,
+            is_schema_only: true,
             ..Graph::default()
         };
         for index in self.indexes() {
@@ -62,7 +62,8 @@ impl View {
         View::from_graph(Graph { transaction_number, schema_epoch, fingerprint, ..graph })
     }
 
-    /// Returns this graph for a replica. From here on, effects leave large indexes populating, and the caller runs their builds.
+    /// Returns this graph for a replica. Later effects leave large indexes populating, and the caller runs
+    /// their builds.
     pub fn with_deferred_builds(&self) -> View {
         let mut graph = Graph::clone(self);
         graph.builds.registry.get_or_insert_default();
@@ -82,7 +83,7 @@ impl View {
     /// Returns the graph restricted to what a user may see. Hidden data appears not to exist. Costs nothing
     /// for an unrestricted user.
     pub fn restricted_to(&self, rights: &Arc<Rights>) -> View {
-        match AccessFilter::of_view(rights.resolved(&self.tokens)) {
+        match AccessFilter::for_view(rights.resolved(&self.tokens)) {
             None if self.filter.is_none() => self.clone(),
             filter => View(Arc::new(Graph { filter, ..(*self.0).clone() })),
         }
@@ -92,7 +93,7 @@ impl View {
 impl Rights {
     /// Like [`View::restricted_to`], for a borrowed graph.
     pub fn restrict(&self, graph: &Graph) -> Graph {
-        Graph { filter: AccessFilter::of_view(self.resolved(&graph.tokens)), ..graph.clone() }
+        Graph { filter: AccessFilter::for_view(self.resolved(&graph.tokens)), ..graph.clone() }
     }
 }
 
@@ -103,7 +104,7 @@ pub struct Draft {
     graph: Graph,
     /// The user making the changes, whose access filter the graph carries.
     actor: Option<WriteGuard>,
-    /// None unless [`Draft::keep_undo_log`] was called.
+    /// None unless [`Draft::enable_undo_log`] was called.
     undo_log: Option<UndoLog>,
 }
 
@@ -123,7 +124,7 @@ impl Draft {
     ///
     /// # Errors
     /// If the effect is inconsistent with the graph, violates a constraint, or is forbidden for the user of
-    /// [`Draft::act_for`]. The draft is left unchanged.
+    /// [`Draft::set_actor`]. The draft is left unchanged.
     pub fn apply(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         let overflows = self.undo_log.as_ref().is_some_and(|log| log.would_overflow(&self.graph, effect));
         let inverse = self.undo_log().filter(|_| !overflows).and_then(|_| self.graph.inverse_of(effect));
@@ -143,7 +144,7 @@ impl Draft {
     /// As for [`Draft::apply`], plus [`ApplyError::EntityTooLarge`].
     pub fn apply_uncommitted(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         self.graph.check_entity_growth(effect)?;
-        for index in self.populations_fed_by(effect).iter().filter_map(|build| build.unique_index()) {
+        for index in self.affected_builds(effect).iter().filter_map(|build| build.unique_index()) {
             self.graph.finish_population(index);
         }
         let install = self.graph.validate(effect)?;
@@ -170,8 +171,8 @@ impl Draft {
     /// If its tokens are not a prefix of the head's.
     pub fn adopt_tokens(&mut self, head: &Graph) {
         for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
-            let missing = self.tokens.of(kind).len()..;
-            for (id, name) in missing.map_while(|id| Some((id, head.tokens.of(kind).name(id)?))) {
+            let missing = self.tokens.names(kind).len()..;
+            for (id, name) in missing.map_while(|id| Some((id, head.tokens.names(kind).name(id)?))) {
                 let created = self.graph.create_token(kind, id, name);
                 assert!(created.is_ok(), "a draft has a token that the head lacks: {created:?}");
             }
@@ -202,7 +203,7 @@ impl Draft {
         let expected = self.fingerprint.wrapping_add(head.fingerprint).wrapping_sub(base.fingerprint);
         // A key that this transaction has inserted and removed again would collide only in log order.
         self.graph.reserved_keys = take(&mut self.graph.removed_keys);
-        let is_adopted = |effect: &Effect| matches!(effect, Effect::CreateToken { kind, id, .. } if *id < base.tokens.of(*kind).len());
+        let is_adopted = |effect: &Effect| matches!(effect, Effect::CreateToken { kind, id, .. } if *id < base.tokens.names(*kind).len());
         between.filter(|effect| !is_adopted(effect)).try_for_each(|effect| self.graph.change(effect)).ok()?;
         self.graph.removed_keys = take(&mut self.graph.reserved_keys);
         self.graph.transaction_number = head.transaction_number;
@@ -217,7 +218,7 @@ impl Draft {
         let result = self.graph.change(effect);
         self.graph.filter = filter;
         if result.is_ok() && matches!(effect, Effect::CreateToken { .. }) {
-            actor.renew(&self.graph.tokens);
+            actor.refresh(&self.graph.tokens);
             self.graph.filter = actor.filter();
         }
         result
@@ -226,7 +227,7 @@ impl Draft {
     /// Restricts the draft to a user's rights, or lifts the restriction with None. Reads then hide what the
     /// user may not see, and [`Draft::apply`] rejects forbidden changes. Call this once per statement,
     /// because a statement always sees what it creates.
-    pub fn act_for(&mut self, rights: Option<&Arc<Rights>>) {
+    pub fn set_actor(&mut self, rights: Option<&Arc<Rights>>) {
         self.actor = rights.map(|rights| WriteGuard::new(rights, &self.graph));
         self.graph.filter = self.actor.as_ref().and_then(WriteGuard::filter);
     }
@@ -255,7 +256,7 @@ impl Draft {
     }
 
     /// Keeps an undo log for each transaction from now on, unless it gets longer than `bytes_max`.
-    pub fn keep_undo_log(&mut self, bytes_max: usize, encode: EncodeEffect) {
+    pub fn enable_undo_log(&mut self, bytes_max: usize, encode: EncodeEffect) {
         self.undo_log = Some(UndoLog::new(bytes_max, encode));
     }
 
@@ -348,7 +349,7 @@ impl Graph {
             TokenKind::RelationshipType => ("relationship_types_max", TYPES_MAX),
             TokenKind::PropertyKey => ("property_keys_max", KEYS_MAX),
         };
-        let names = self.tokens.of(kind);
+        let names = self.tokens.names(kind);
         if names.len() >= value {
             return Err(ApplyError::LimitReached { limit, value: u64::from(value) });
         }
@@ -393,7 +394,7 @@ pub(crate) fn property_fact(fact: Fact, id: u64, key: KeyId, value: &Value) -> u
     FactHasher::new(fact).word(id).word(u64::from(key.0)).value(value).finish()
 }
 
-fn entity_words(hasher: &mut FactHasher, entity: EntityKind, keys: &[KeyId]) {
+fn hash_entity(hasher: &mut FactHasher, entity: EntityKind, keys: &[KeyId]) {
     match entity {
         EntityKind::Node(label) => hasher.word(0).word(u64::from(label.0)),
         EntityKind::Relationship(type_id) => hasher.word(1).word(u64::from(type_id.0)),
@@ -406,8 +407,8 @@ fn entity_words(hasher: &mut FactHasher, entity: EntityKind, keys: &[KeyId]) {
 pub(crate) fn index_fact(index: &IndexDefinition) -> u128 {
     let mut hasher = FactHasher::new(Fact::Index);
     hasher.word(u64::from(index.id.0)).bytes(index.name.as_bytes());
-    entity_words(&mut hasher, index.entity, &index.keys);
-    index.entities().skip(1).for_each(|entity| entity_words(&mut hasher, entity, &[]));
+    hash_entity(&mut hasher, index.entity, &index.keys);
+    index.entities().skip(1).for_each(|entity| hash_entity(&mut hasher, entity, &[]));
     match &index.kind {
         IndexKind::Range => &mut hasher,
         IndexKind::Text => hasher.word(1),
@@ -424,7 +425,7 @@ pub(crate) fn constraint_fact(constraint: &ConstraintDefinition) -> u128 {
     let mut hasher = FactHasher::new(Fact::Constraint);
     let index = constraint.index.map_or(u64::MAX, |index| u64::from(index.0));
     hasher.word(index).bytes(constraint.name.as_bytes());
-    entity_words(&mut hasher, constraint.entity, &constraint.keys);
+    hash_entity(&mut hasher, constraint.entity, &constraint.keys);
     match &constraint.kind {
         ConstraintKind::Unique => &mut hasher,
         ConstraintKind::Exists => hasher.word(1),

@@ -121,9 +121,13 @@ impl Graph {
         self.remove_properties(Fact::RelationshipProperty, &indexes, id.0);
         self.relationships.delete(id.0);
         let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.sides);
-        let left = outgoing.remove(ends.start, ends.type_id, at_start);
-        let entered = incoming.remove(ends.end, ends.type_id, at_end);
-        assert!(left && entered, "relationship {} has a record but is missing from an adjacency list", id.0);
+        let removed_out = outgoing.remove(ends.start, ends.type_id, at_start);
+        let removed_in = incoming.remove(ends.end, ends.type_id, at_end);
+        assert!(
+            removed_out && removed_in,
+            "relationship {} has a record but is missing from an adjacency list",
+            id.0
+        );
         self.count_relationship(id, ends, false);
         Ok(())
     }
@@ -183,12 +187,12 @@ impl Graph {
         });
         if !indexes.is_empty() {
             let mut properties = self.indexed_properties(&indexes, self.store(fact), id);
-            let gone = self.entries_in(&indexes, &properties);
-            properties.retain(|(own, _)| *own != key);
+            let removed = self.entries_in(&indexes, &properties);
+            properties.retain(|(existing, _)| *existing != key);
             properties.extend((!value.is_null()).then(|| (key, value.clone())));
             let new = self.entries_in(&indexes, &properties);
             self.check_unique(&new, id)?;
-            self.remove_entries(gone, id);
+            self.remove_entries(removed, id);
             self.insert_entries(new, id);
         }
         let old = self.store(fact).get(id, key).to_value();
@@ -294,10 +298,11 @@ impl Graph {
         Ok(())
     }
 
-    // ------------------------------------------------------------------------------------- loading a snapshot
+    // Loading a snapshot
 
-    /// Builds the adjacency after all relationships were added with `record_relationship`, and runs `concurrent_work`, which
-    /// must not use the adjacency. In a large graph, each direction gets a thread of its own.
+    /// Builds the adjacency after all relationships were added with `record_relationship`, and runs
+    /// `concurrent_work`, which must not use the adjacency. In a large graph, each direction gets its own
+    /// thread.
     pub(crate) fn build_adjacency<R>(&mut self, concurrent_work: impl FnOnce(&mut Graph) -> R) -> R {
         let (relationships, is_large) =
             (&self.relationships.clone(), self.relationship_count() >= PARALLEL_ENTITIES_MIN);
@@ -316,7 +321,7 @@ impl Graph {
         })
     }
 
-    // --------------------------------------------------------------------------------------------- properties
+    // Properties
 
     pub(crate) fn check_key(&self, key: KeyId) -> Result<(), ApplyError> {
         if key.0 < self.tokens.keys.len() {

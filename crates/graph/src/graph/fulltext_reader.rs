@@ -1,7 +1,7 @@
 //! Reads one field of a full-text index. Hidden values are excluded from both postings and statistics.
 
 use crate::fulltext::inverted::{Blocks, FieldStatistics, InvertedIndex, LENGTH_TERM};
-use crate::fulltext::postings::{Posting, PostingBlock, head_of};
+use crate::fulltext::postings::{Posting, PostingBlock, term_prefix};
 use crate::{EntityKind, Graph, IndexId, KeyId};
 
 /// Skipping this many blocks costs about as much as a search from the root.
@@ -46,8 +46,8 @@ impl Graph {
 
 impl<'a> FieldReader<'a> {
     #[inline]
-    fn sees(&self, id: u64) -> bool {
-        self.restricted.is_none_or(|graph| graph.sees_values(self.entity, id, &[self.key]))
+    fn is_visible(&self, id: u64) -> bool {
+        self.restricted.is_none_or(|graph| graph.can_read_values(self.entity, id, &[self.key]))
     }
 
     pub fn statistics(self) -> FieldStatistics {
@@ -65,11 +65,11 @@ impl<'a> FieldReader<'a> {
     }
 
     pub fn postings(self, term: &str) -> PostingList<'a> {
-        let (term, head) = (term.as_bytes(), head_of(term.as_bytes()));
+        let (term, prefix) = (term.as_bytes(), term_prefix(term.as_bytes()));
         let blocks = self
             .index
             .blocks_from(term, 0)
-            .take_while(|block| block.compare_term(head, term).is_eq())
+            .take_while(|block| block.compare_term(prefix, term).is_eq())
             .collect();
         PostingList { field: self, blocks, cursor: (0, 0) }
     }
@@ -89,7 +89,10 @@ impl<'a> PostingList<'a> {
 
     #[inline]
     pub fn iter(&self) -> impl Iterator<Item = Posting<'a>> {
-        self.blocks.iter().flat_map(|block| block.postings()).filter(|posting| self.field.sees(posting.id()))
+        self.blocks
+            .iter()
+            .flat_map(|block| block.postings())
+            .filter(|posting| self.field.is_visible(posting.id()))
     }
 
     /// Appends a result for each posting. It is several times as fast as collecting from `iter`.
@@ -108,22 +111,26 @@ impl<'a> PostingList<'a> {
         while self.blocks.get(self.cursor.0)?.id_max < id {
             self.cursor = (self.cursor.0 + 1, 0);
         }
-        self.blocks[self.cursor.0].seek(id, &mut self.cursor.1).filter(|_| self.field.sees(id))
+        self.blocks[self.cursor.0].seek(id, &mut self.cursor.1).filter(|_| self.field.is_visible(id))
     }
 }
 
 impl<'a> TermCursor<'a> {
-    /// Returns the first term at or after `least`, which must be greater than the previous call's term.
-    pub fn seek(&mut self, least: &[u8]) -> Option<&'a str> {
-        let head = head_of(least);
-        let near =
-            self.blocks.by_ref().take(LINEAR_SKIP_MAX).find(|block| block.compare_term(head, least).is_ge());
+    /// Returns the first term at or after `lower_bound`, which must be greater than the previous call's term.
+    pub fn seek(&mut self, lower_bound: &[u8]) -> Option<&'a str> {
+        let prefix = term_prefix(lower_bound);
+        let near = self
+            .blocks
+            .by_ref()
+            .take(LINEAR_SKIP_MAX)
+            .find(|block| block.compare_term(prefix, lower_bound).is_ge());
         if near.is_none() {
-            self.blocks = self.field.index.blocks_from(least.max(&[0]), 0);
+            self.blocks = self.field.index.blocks_from(lower_bound.max(&[0]), 0);
         }
-        let is_seen = |block: &&PostingBlock| {
-            self.field.restricted.is_none() || block.postings().any(|posting| self.field.sees(posting.id()))
+        let is_visible = |block: &&PostingBlock| {
+            self.field.restricted.is_none()
+                || block.postings().any(|posting| self.field.is_visible(posting.id()))
         };
-        str::from_utf8(near.into_iter().chain(&mut self.blocks).find(is_seen)?.term()).ok()
+        str::from_utf8(near.into_iter().chain(&mut self.blocks).find(is_visible)?.term()).ok()
     }
 }

@@ -42,7 +42,8 @@ impl Graph {
 
     /// Estimates the peak index growth while an effect is applied.
     pub fn index_growth_bytes(&self, effect: &Effect) -> usize {
-        let of_type = |type_id| self.indexes.covering(std::iter::once(EntityKind::Relationship(type_id)));
+        let type_indexes =
+            |type_id| self.indexes.covering(std::iter::once(EntityKind::Relationship(type_id)));
         match effect {
             Effect::CreateIndex(index) | Effect::CreateConstraint { index: Some(index), .. } => {
                 self.build_bytes(index)
@@ -52,7 +53,7 @@ impl Graph {
                 properties.iter().map(|(key, value)| self.bytes_in(&indexes, *key, value)).sum()
             }
             Effect::CreateRelationship { type_id, properties, .. } => {
-                let indexes = of_type(*type_id);
+                let indexes = type_indexes(*type_id);
                 properties.iter().map(|(key, value)| self.bytes_in(&indexes, *key, value)).sum()
             }
             // Other values take about as much in an index as in the graph, and are not worth the lookup.
@@ -63,7 +64,9 @@ impl Graph {
                 id,
                 key,
                 value: value @ (Value::String(_) | Value::List(_)),
-            } => self.relationship(*id).map_or(0, |ends| self.bytes_in(&of_type(ends.type_id), *key, value)),
+            } => self
+                .relationship(*id)
+                .map_or(0, |ends| self.bytes_in(&type_indexes(ends.type_id), *key, value)),
             Effect::AddLabel { id, label } => {
                 let indexes = self.indexes.covering(std::iter::once(EntityKind::Node(*label)));
                 self.definitions(&indexes).map(|index| self.entity_bytes(index, id.0)).sum()
@@ -128,7 +131,7 @@ fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
 
 /// Estimates the memory needed to add values to a full-text field.
 fn field_bytes(analyzer: &str, values: impl Iterator<Item = Value>) -> usize {
-    let (analyzer, mut seen, mut bytes) = (Analyzer::named_or_default(analyzer), HashSet::new(), 0);
+    let (analyzer, mut seen, mut bytes) = (Analyzer::by_name_or_default(analyzer), HashSet::new(), 0);
     for value in values {
         bytes += 2 * ENTRY_BYTES;
         for text in texts(&value) {

@@ -67,8 +67,7 @@ impl Graph {
                 definition.name
             )));
         }
-        // Node ids and relationship ids both start at 0, so one index could not tell nodes from
-        // relationships.
+        // Node and relationship ids overlap, so one index cannot hold both.
         let is_node = |entity| matches!(entity, EntityKind::Node(_));
         if definition.entities().any(|entity| is_node(entity) != is_node(definition.entity)) {
             return Err(ApplyError::Inconsistent(format!(
@@ -110,7 +109,7 @@ impl Graph {
             None => self.populate(None, Some(constraint))?,
         }
         self.constraints.insert(self.constraints.next_number(), constraint.clone());
-        self.rules += u32::from(constraint.kind != ConstraintKind::Unique);
+        self.property_constraints += u32::from(constraint.kind != ConstraintKind::Unique);
         self.track_schema(constraint_fact(constraint), true);
         Ok(())
     }
@@ -154,7 +153,7 @@ impl Graph {
         let Some(constraint) = number.and_then(|number| self.constraints.remove(number)) else {
             return Err(ApplyError::NameUnknown(Arc::clone(name)));
         };
-        self.rules -= u32::from(constraint.kind != ConstraintKind::Unique);
+        self.property_constraints -= u32::from(constraint.kind != ConstraintKind::Unique);
         self.track_schema(constraint_fact(&constraint), false);
         if let Some(index) = constraint.index {
             self.remove_index(index);
@@ -184,7 +183,7 @@ impl Graph {
         id: u64,
     ) -> PropertyList {
         let indexes = indexes.iter().filter_map(|number| self.indexes.get(*number));
-        indexes.flat_map(|index| store.list_of_keys(id, &index.definition.keys)).collect()
+        indexes.flat_map(|index| store.select_keys(id, &index.definition.keys)).collect()
     }
 
     pub(crate) fn relationship_entries(&self, type_id: TypeId, properties: &Properties) -> IndexEntryKeys {

@@ -76,8 +76,8 @@ pub struct Graph {
     pub(crate) builds: builds::SchemaBuilds,
     /// All constraints, including those that own an index.
     pub(crate) constraints: SchemaCatalog<ConstraintDefinition>,
-    /// The number of constraints on single entities, which are all constraints except uniqueness.
-    pub(crate) rules: u32,
+    /// The number of existence, type and key constraints.
+    pub(crate) property_constraints: u32,
     /// Unique keys removed by the current transaction, including ones it inserted.
     pub(crate) removed_keys: indexing::UniqueKeys,
     /// Keys that count as taken. Empty outside [`Draft::rebased`](crate::Draft::rebased).
@@ -102,24 +102,24 @@ pub struct Graph {
     pub(crate) large_values: u64,
     /// The sizes of the properties that are long lists of strings.
     pub(crate) long_list_bytes: imbl::OrdMap<size::PropertyId, u64>,
-    /// See [`Graph::is_outline`].
-    pub(crate) is_outline: bool,
-    /// What the reader of this graph may see. None if that is everything.
+    /// See [`Graph::is_schema_only`].
+    pub(crate) is_schema_only: bool,
+    /// The reader's access filter. None means unrestricted.
     pub(crate) filter: Option<AccessFilter>,
 }
 
 impl Graph {
-    // ------------------------------------------------------------------------------------------ transactions
+    // Transactions
 
     /// Returns the number of the last transaction that was applied, or 0 for an empty graph.
     pub fn transaction_number(&self) -> u64 {
         self.transaction_number
     }
 
-    /// Returns whether the nodes and relationships were left out ([`View::outline`](crate::View::outline)). No statement
-    /// may run on such a graph.
-    pub fn is_outline(&self) -> bool {
-        self.is_outline
+    /// Returns whether this graph omits its entities ([`View::schema_only`](crate::View::schema_only)). No
+    /// statement may run on it.
+    pub fn is_schema_only(&self) -> bool {
+        self.is_schema_only
     }
 
     /// Returns a number that changes whenever a token, index or constraint is created or dropped. A plan that
@@ -134,7 +134,7 @@ impl Graph {
         self.fingerprint
     }
 
-    // ------------------------------------------------------------------------------------------------ tokens
+    // Tokens
 
     pub fn label(&self, name: &str) -> Option<LabelId> {
         self.tokens.labels.id(name).map(|id| LabelId(id as u16))
@@ -167,7 +167,7 @@ impl Graph {
     }
 
     fn name(&self, kind: TokenKind, id: u32) -> &Arc<str> {
-        match self.tokens.of(kind).name(id) {
+        match self.tokens.names(kind).name(id) {
             Some(name) => name,
             None => panic!("{kind:?} {id} was never created in this graph: an id of another graph was used"),
         }
@@ -178,7 +178,7 @@ impl Graph {
         (self.tokens.labels.len(), self.tokens.types.len(), self.tokens.keys.len())
     }
 
-    // ------------------------------------------------------------------------------------------------- nodes
+    // Nodes
 
     pub fn next_node_id(&self) -> NodeId {
         NodeId(self.next_node)
@@ -207,7 +207,7 @@ impl Graph {
 
     /// Returns null if the node does not exist or does not have the property.
     pub fn node_property(&self, id: NodeId, key: KeyId) -> Value {
-        if self.reads_node_key(id, key) {
+        if self.can_read_node_key(id, key) {
             self.node_properties.get(id.0, key).to_value()
         } else {
             Value::Null
@@ -216,7 +216,7 @@ impl Graph {
 
     /// Yields the properties in ascending order of their key ids.
     pub fn node_properties(&self, id: NodeId) -> impl Iterator<Item = (KeyId, Value)> + '_ {
-        self.node_properties.of(id.0).filter(move |(key, _)| self.reads_node_key(id, *key))
+        self.node_properties.iter(id.0).filter(move |(key, _)| self.can_read_node_key(id, *key))
     }
 
     /// Yields the keys of [`Self::node_properties`] without unpacking any value.
@@ -224,10 +224,10 @@ impl Graph {
         self.node_properties
             .borrowed(id.0)
             .map(|(key, _)| key)
-            .filter(move |key| self.reads_node_key(id, *key))
+            .filter(move |key| self.can_read_node_key(id, *key))
     }
 
-    // ----------------------------------------------------------------------------------------- relationships
+    // Relationships
 
     pub fn next_relationship_id(&self) -> RelationshipId {
         RelationshipId(self.next_relationship)
@@ -247,7 +247,7 @@ impl Graph {
     }
 
     pub fn relationship_property(&self, id: RelationshipId, key: KeyId) -> Value {
-        if self.reads_relationship_key(id, key) {
+        if self.can_read_relationship_key(id, key) {
             self.relationship_properties.get(id.0, key).to_value()
         } else {
             Value::Null
@@ -255,7 +255,9 @@ impl Graph {
     }
 
     pub fn relationship_properties(&self, id: RelationshipId) -> impl Iterator<Item = (KeyId, Value)> + '_ {
-        self.relationship_properties.of(id.0).filter(move |(key, _)| self.reads_relationship_key(id, *key))
+        self.relationship_properties
+            .iter(id.0)
+            .filter(move |(key, _)| self.can_read_relationship_key(id, *key))
     }
 
     /// Yields the keys of [`Self::relationship_properties`] without unpacking any value.
@@ -263,14 +265,14 @@ impl Graph {
         self.relationship_properties
             .borrowed(id.0)
             .map(|(key, _)| key)
-            .filter(move |key| self.reads_relationship_key(id, *key))
+            .filter(move |key| self.can_read_relationship_key(id, *key))
     }
 
-    // --------------------------------------------------------------------------------------------- adjacency
+    // Adjacency
 
-    /// Yields a node's relationships in one direction, as slices: those of one type, or of all types if
-    /// `type_id` is None. Within a type, entries are ordered by neighbor, then by relationship. A self-loop
-    /// appears once in each direction.
+    /// Yields a node's relationships in one direction, as slices, for one type or for all if `type_id` is
+    /// None. Within a type, entries are ordered by neighbor, then by relationship. A self-loop appears once
+    /// in each direction.
     #[inline]
     pub fn adjacency(
         &self,
@@ -278,7 +280,7 @@ impl Graph {
         direction: Direction,
         type_id: Option<TypeId>,
     ) -> impl Iterator<Item = &[Adjacent]> + '_ {
-        // A hidden node needs no test of its own, because all its relationships are hidden.
+        // A hidden node needs no separate check, because all its relationships are hidden.
         let restricted = self.relationship_filter().map(|_| self);
         Slices { chunks: self.sides[direction as usize].chunks(id, type_id), restricted, rest: &[] }
     }
@@ -311,7 +313,7 @@ impl Graph {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------- scans
+    // Scans
 
     /// Appends at most `limit` node ids to `out`, in ascending order and starting at `from`. Returns the id
     /// at which to continue, or None at the end.
@@ -350,15 +352,15 @@ impl Graph {
             None => &self.all_relationships,
             Some(type_id) => self.by_type.get(usize::from(type_id.0))?,
         };
-        let is_seen = |id| self.visible_relationship(RelationshipId(id)).is_some();
+        let is_visible = |id| self.visible_relationship(RelationshipId(id)).is_some();
         let next = match self.relationship_filter() {
             None => set.append(from.0, limit, out, RelationshipId),
-            Some(_) => set.scan_where(from.0, limit, is_seen, |id| out.push(RelationshipId(id))),
+            Some(_) => set.scan_where(from.0, limit, is_visible, |id| out.push(RelationshipId(id))),
         };
         next.map(RelationshipId)
     }
 
-    // ------------------------------------------------------------------------------------------------ counts
+    // Counts
 
     pub fn node_count(&self) -> u64 {
         self.count_nodes(&self.all_nodes)
@@ -398,7 +400,7 @@ impl Graph {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------ schema
+    // Schema
 
     pub fn indexes(&self) -> impl Iterator<Item = &IndexDefinition> + '_ {
         self.indexes.iter().map(|index| &index.definition)
@@ -422,7 +424,8 @@ impl Graph {
         numbers.into_iter().filter_map(move |number| self.indexes.get(number)).map(|index| &index.definition)
     }
 
-    /// Yields those of [`Graph::indexes_on`] that lookups should use. One that is populating needs [`Graph::with_index`].
+    /// Like [`Graph::indexes_on`], but only indexes that lookups should use. A populating one needs
+    /// [`Graph::with_index`].
     pub fn seekable_indexes_on(&self, entity: EntityKind) -> impl Iterator<Item = &IndexDefinition> + '_ {
         self.indexes_on(entity).filter(|index| index.kind.is_ordered() && self.is_available(index))
     }
@@ -455,9 +458,9 @@ impl Graph {
     }
 
     /// Looks up entities in an index, and appends their ids (of nodes or relationships) to `out`, in index
-    /// order. An entity is found if its first values are those of `range.equal` under Cypher's `=`, and its
-    /// next value lies between the bounds under Cypher's `<`. If a value of `range.equal` is a list or a map,
-    /// the executor checks the entities again.
+    /// order. An entity is found if its first values match `range.equal` under Cypher's `=`, and its next
+    /// value lies between the bounds under Cypher's `<`. If a value of `range.equal` is a list or a map, the
+    /// executor checks the entities again.
     pub fn index_seek(&self, index: IndexId, range: &IndexRange, out: &mut Vec<u64>) {
         self.first_in_index(index, range, false, usize::MAX, out);
     }
@@ -476,9 +479,10 @@ impl Graph {
         let Some(index) = self.index(index) else { return };
         let (IndexDefinition { entity, keys, .. }, end) =
             (&index.definition, out.len().saturating_add(count));
-        // Not even the capacity of `out` may depend on hidden entities, because the memory of a statement is measured.
+        // Even the capacity of `out` must not depend on hidden entities, because statement memory is
+        // observable.
         let visit = |id| {
-            if self.filter.is_none() || self.sees_values(*entity, id, keys) {
+            if self.filter.is_none() || self.can_read_values(*entity, id, keys) {
                 out.push(id);
             }
             out.len() < end

@@ -18,7 +18,7 @@ pub struct PropertyReader<'a> {
     key: KeyId,
     /// The graph, if it hides anything.
     restricted: Option<&'a Graph>,
-    of_nodes: bool,
+    is_node: bool,
     /// The page of the last id, and its column for the key.
     page: u64,
     column: Option<&'a PropertyColumn>,
@@ -27,10 +27,10 @@ pub struct PropertyReader<'a> {
 }
 
 impl<'a> PropertyReader<'a> {
-    fn new(graph: &'a Graph, key: KeyId, of_nodes: bool) -> Self {
-        let store = if of_nodes { &graph.node_properties } else { &graph.relationship_properties };
+    fn new(graph: &'a Graph, key: KeyId, is_node: bool) -> Self {
+        let store = if is_node { &graph.node_properties } else { &graph.relationship_properties };
         let restricted = graph.is_restricted().then_some(graph);
-        PropertyReader { store, key, restricted, of_nodes, page: NO_PAGE, column: None, position: 0 }
+        PropertyReader { store, key, restricted, is_node, page: NO_PAGE, column: None, position: 0 }
     }
 
     #[inline(always)]
@@ -52,7 +52,7 @@ impl<'a> PropertyReader<'a> {
         if page != self.page {
             if let Some(graph) = self.restricted {
                 // This leaves `self.page` at `NO_PAGE`, so every id is checked.
-                return get_restricted(graph, self.of_nodes, id, self.key);
+                return get_restricted(graph, self.is_node, id, self.key);
             }
             self.load_page(page);
         }
@@ -81,7 +81,7 @@ impl<'a> PropertyReader<'a> {
         &mut self,
         mut ids: &[u64],
         out: &mut Vec<T>,
-        all_of: impl Fn(&'a PropertyColumn) -> Option<(&'a [T], u64)>,
+        typed_values: impl Fn(&'a PropertyColumn) -> Option<(&'a [T], u64)>,
         number_of: impl Fn(ValueRef<'a>) -> Option<T>,
     ) {
         out.reserve(ids.len());
@@ -89,20 +89,20 @@ impl<'a> PropertyReader<'a> {
         let mut locations: Vec<&T> = Vec::with_capacity(ids.len());
         while let Some(&id) = ids.first() {
             let page = locate(id).0;
-            let (same, rest) = ids.split_at(ids.iter().take_while(|id| locate(**id).0 == page).count());
+            let (run, rest) = ids.split_at(ids.iter().take_while(|id| locate(**id).0 == page).count());
             ids = rest;
             if self.restricted.is_none() {
                 self.load_page(page);
             }
-            let slots = same.iter().map(|id| locate(*id).1);
-            if let Some((all, present)) = self.column.and_then(&all_of)
+            let slots = run.iter().map(|id| locate(*id).1);
+            if let Some((all, present)) = self.column.and_then(&typed_values)
                 && (present == u64::MAX || slots.clone().all(|slot| present >> slot & 1 == 1))
             {
                 locations.extend(slots.map(|slot| item::<SLOTS, T>(all, present, slot)));
                 continue;
             }
             out.extend(locations.drain(..).copied());
-            for id in same {
+            for id in run {
                 let Some(number) = number_of(self.get(*id)) else { return };
                 out.push(number);
             }
@@ -112,10 +112,10 @@ impl<'a> PropertyReader<'a> {
 }
 
 #[cold]
-fn get_restricted(graph: &Graph, of_nodes: bool, id: u64, key: KeyId) -> ValueRef<'_> {
-    match of_nodes {
-        true if graph.reads_node_key(NodeId(id), key) => graph.node_properties.get(id, key),
-        false if graph.reads_relationship_key(RelationshipId(id), key) => {
+fn get_restricted(graph: &Graph, is_node: bool, id: u64, key: KeyId) -> ValueRef<'_> {
+    match is_node {
+        true if graph.can_read_node_key(NodeId(id), key) => graph.node_properties.get(id, key),
+        false if graph.can_read_relationship_key(RelationshipId(id), key) => {
             graph.relationship_properties.get(id, key)
         }
         _ => ValueRef::Null,
@@ -165,7 +165,7 @@ mod tests {
     use crate::Value;
 
     #[test]
-    fn batches_of_numbers_end_at_the_first_other_value() {
+    fn typed_batches_stop_at_a_type_change() {
         // The pages are full, have a gap, have mixed types, are full again, and have only floats.
         let mut graph = Graph::default();
         for id in (0..320).filter(|id| *id != 70) {

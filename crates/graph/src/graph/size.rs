@@ -82,13 +82,13 @@ impl Graph {
         }
     }
 
-    /// Returns what reading all properties of a node or relationship allocates for packed lists. Other values are shared.
+    /// Returns the memory needed to unpack an entity's packed lists. Other values are shared.
     pub fn unpacked_bytes(&self, entity: &Value) -> usize {
         let (store, id, is_readable): (_, _, &dyn Fn(KeyId) -> bool) = match *entity {
             _ if self.float_lists == 0 => return 0,
-            Value::Node(id) => (&self.node_properties, id.0, &move |key| self.reads_node_key(id, key)),
+            Value::Node(id) => (&self.node_properties, id.0, &move |key| self.can_read_node_key(id, key)),
             Value::Relationship(id) => {
-                (&self.relationship_properties, id.0, &move |key| self.reads_relationship_key(id, key))
+                (&self.relationship_properties, id.0, &move |key| self.can_read_relationship_key(id, key))
             }
             _ => return 0,
         };
@@ -141,15 +141,15 @@ impl Graph {
         columns.len().saturating_sub(FEW_KEYS_MAX)
     }
 
-    /// Returns false if there are too few labels and types for [`Graph::costs_more_than_on`] to hold for any effect.
-    pub fn may_cost_more(&self) -> bool {
+    /// Returns false if there are too few labels and types for [`Graph::amplifies_cost`] to hold for any effect.
+    pub fn may_amplify_cost(&self) -> bool {
         self.by_label.len().max(self.sides.len() * self.by_type.len()) > FEW_PAIRS_MAX
     }
 
     /// Returns whether an effect that was checked against limits on `before` can take much more time and memory on this graph.
     ///
     /// For example, one transaction gives a node 5,000 labels while another gives it 4,000 types of relationships.
-    pub fn costs_more_than_on(&self, before: &Graph, effect: &Effect) -> bool {
+    pub fn amplifies_cost(&self, before: &Graph, effect: &Effect) -> bool {
         let has_more = |count: fn(&Graph, NodeId) -> usize, node| {
             let now = count(self, node);
             now > FEW_PAIRS_MAX && now > count(before, node)

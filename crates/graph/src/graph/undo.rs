@@ -94,12 +94,12 @@ impl Graph {
             Effect::DeleteNode { id } => Effect::CreateNode {
                 id,
                 labels: self.node(id)?.labels.as_slice().to_vec(),
-                properties: self.node_properties.of(id.0).collect(),
+                properties: self.node_properties.iter(id.0).collect(),
             },
             Effect::CreateRelationship { id, .. } => Effect::DeleteRelationship { id },
             Effect::DeleteRelationship { id } => {
                 let (ends, properties) =
-                    (self.relationships.get(id.0)?, self.relationship_properties.of(id.0).collect());
+                    (self.relationships.get(id.0)?, self.relationship_properties.iter(id.0).collect());
                 Effect::CreateRelationship {
                     id,
                     start: ends.start,
@@ -153,7 +153,7 @@ impl Graph {
             TokenKind::RelationshipType => Some(&mut self.by_type),
             TokenKind::PropertyKey => None,
         };
-        let names = self.tokens.of(kind);
+        let names = self.tokens.names(kind);
         let is_used = sets.as_ref().and_then(|sets| sets.back()).map_or(0, IdSet::len) > 0;
         if names.id(name) != Some(id) || id + 1 != names.len() || is_used {
             return Err(ApplyError::Inconsistent(format!(

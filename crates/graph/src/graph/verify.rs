@@ -11,7 +11,7 @@ use crate::{Direction, EntityKind, Graph, NodeId, RelationshipId, TokenKind};
 
 impl Graph {
     /// Recomputes every count, bitmap, index, both adjacencies and the fingerprint, and compares them with
-    /// those of the graph.
+    /// the stored versions.
     ///
     /// # Errors
     /// A description of the first difference.
@@ -24,9 +24,9 @@ impl Graph {
         self.verify_properties()?;
         self.verify_indexes()?;
         self.verify_vectors()?;
-        self.verify_rules()?;
+        self.verify_constraints()?;
         for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
-            for (id, name) in (0..).zip(self.tokens.of(kind).iter()) {
+            for (id, name) in (0..).zip(self.tokens.names(kind).iter()) {
                 fingerprint = fingerprint.wrapping_add(token_fact(kind, id, name));
             }
         }
@@ -137,7 +137,7 @@ impl Graph {
             (&self.relationship_properties, &self.all_relationships),
         ] {
             let mut found = 0;
-            ids.scan(0, usize::MAX, |id| found += store.of(id).count());
+            ids.scan(0, usize::MAX, |id| found += store.iter(id).count());
             if found != store.count() {
                 return Err(format!(
                     "{} properties are stored, and {found} belong to entities",
@@ -205,7 +205,7 @@ impl Graph {
             index.for_each(|key, id| {
                 is_same &= rest.next().is_some_and(|next| next.0[..] == *key && next.1 == id)
             });
-            if !is_same || rest.next().is_some() || !index.derived_sets_fit_keys() {
+            if !is_same || rest.next().is_some() || !index.derived_sets_match_keys() {
                 return Err(format!("index `{}` differs from a scan", definition.name));
             }
             let mut keys: Vec<_> = expected.keys().map(|(key, _)| key).collect();

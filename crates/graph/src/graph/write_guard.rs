@@ -15,7 +15,7 @@ use crate::{
 pub(crate) struct WriteGuard {
     rights: Arc<Rights>,
     resolved: Arc<ResolvedPrivileges>,
-    /// The next free ids when the user's statement began. What it creates has at least these ids.
+    /// The next free ids at the start of the statement. Entities that it creates have at least these ids.
     next: (u64, u64),
 }
 
@@ -26,11 +26,11 @@ impl WriteGuard {
     }
 
     /// Resolves the names in the privileges again after a name was created.
-    pub(crate) fn renew(&mut self, tokens: &Tokens) {
+    pub(crate) fn refresh(&mut self, tokens: &Tokens) {
         self.resolved = self.rights.resolved(tokens);
     }
 
-    /// Returns what the user may see of the draft. None if that is everything.
+    /// Returns the user's access filter, or None if unrestricted.
     pub(crate) fn filter(&self) -> Option<AccessFilter> {
         self.resolved.hides().then(|| AccessFilter::new(Arc::clone(&self.resolved), self.next.0, self.next.1))
     }
@@ -43,15 +43,15 @@ impl WriteGuard {
         let changes = &self.resolved.changes;
         match effect {
             Effect::CreateToken { kind, .. } => {
-                let what = match kind {
+                let operation = match kind {
                     TokenKind::Label => "Creating new node label",
                     TokenKind::RelationshipType => "Creating new relationship type",
                     TokenKind::PropertyKey => "Creating new property name",
                 };
-                self.demand(changes.new_names.contains(kind), || what.into())
+                self.require(changes.new_names.contains(kind), || operation.into())
             }
             Effect::CreateNode { labels, properties, .. } => {
-                self.demand(changes.create_nodes.allows_every(labels), || {
+                self.require(changes.create_nodes.allows_every(labels), || {
                     format!("Create node with labels '{}'", label_names(graph, labels))
                 })?;
                 self.check_keys(graph, properties, |key| changes.set_node_properties.allows(labels, key))
@@ -61,7 +61,7 @@ impl WriteGuard {
                 if let Some(hidden) = [*start, *end].into_iter().find(|end| !graph.node_exists(*end)) {
                     return Err(ApplyError::NodeMissing(hidden));
                 }
-                self.demand(changes.create_relationships.allows_every(&[*type_id]), || {
+                self.require(changes.create_relationships.allows_every(&[*type_id]), || {
                     let name = name_of(&graph.tokens.types, u32::from(type_id.0));
                     format!("Create relationship with type '{name}'")
                 })?;
@@ -70,7 +70,7 @@ impl WriteGuard {
             }
             Effect::DeleteRelationship { id } => {
                 let type_id = visible_type(graph, *id)?;
-                self.demand(changes.delete_relationships.allows_every(&[type_id]), || {
+                self.require(changes.delete_relationships.allows_every(&[type_id]), || {
                     let name = name_of(&graph.tokens.types, u32::from(type_id.0));
                     format!("Delete relationship with type '{name}'")
                 })
@@ -85,13 +85,13 @@ impl WriteGuard {
             }
             Effect::AddLabel { id, label } => {
                 visible_labels(graph, *id)?;
-                self.demand(changes.set_labels.allows_any(&[*label]), || {
+                self.require(changes.set_labels.allows_any(&[*label]), || {
                     format!("Set label for label '{}'", label_names(graph, &[*label]))
                 })
             }
             Effect::RemoveLabel { id, label } => {
                 visible_labels(graph, *id)?;
-                self.demand(changes.remove_labels.allows_any(&[*label]), || {
+                self.require(changes.remove_labels.allows_any(&[*label]), || {
                     format!("Remove label for label '{}'", label_names(graph, &[*label]))
                 })
             }
@@ -102,14 +102,14 @@ impl WriteGuard {
         }
     }
 
-    /// Returns an error that begins with `what` if the user may not do it.
-    fn demand(&self, is_allowed: bool, what: impl FnOnce() -> String) -> Result<(), ApplyError> {
+    /// Fails with a permission error for `operation` unless it is allowed.
+    fn require(&self, is_allowed: bool, operation: impl FnOnce() -> String) -> Result<(), ApplyError> {
         if is_allowed {
             return Ok(());
         }
-        let (what, rights) = (what(), &self.rights);
+        let (operation, rights) = (operation(), &self.rights);
         Err(ApplyError::Forbidden(format!(
-            "{what} on database '{}' is not allowed for {rights}.",
+            "{operation} on database '{}' is not allowed for {rights}.",
             rights.database
         )))
     }
@@ -124,7 +124,7 @@ impl WriteGuard {
         let is_allowed = self.resolved.changes.delete_nodes.allows_every(labels)
             && !has_hidden(Direction::Outgoing)
             && !has_hidden(Direction::Incoming);
-        self.demand(is_allowed, || format!("Delete node with labels '{}'", label_names(graph, labels)))
+        self.require(is_allowed, || format!("Delete node with labels '{}'", label_names(graph, labels)))
     }
 
     fn check_keys(
@@ -137,7 +137,7 @@ impl WriteGuard {
     }
 
     fn check_key(&self, graph: &Graph, key: KeyId, is_allowed: bool) -> Result<(), ApplyError> {
-        self.demand(is_allowed, || {
+        self.require(is_allowed, || {
             format!("Set property for property '{}'", name_of(&graph.tokens.keys, key.0))
         })
     }

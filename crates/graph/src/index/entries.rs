@@ -1,6 +1,6 @@
 //! The entries of an index: pairs of a key and an entity id, ordered by key, then by id.
 //!
-//! Most keys are one integer or one string. Each of these two kinds has a set of its own, with entries that are
+//! Most keys are one integer or one string. Each of these two kinds has its own set, with entries that are
 //! small and quick to compare. A third set has all other keys. Equivalent keys are always in the same set: a
 //! float that equals an integer is stored as that integer. A scan merges the three sets.
 
@@ -28,7 +28,7 @@ struct IntegerEntry {
 
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct StringEntry {
-    head: KeyPrefix,
+    prefix: KeyPrefix,
     /// None only in unused tree node slots.
     key: Option<Arc<str>>,
     id: u64,
@@ -39,7 +39,7 @@ struct StringEntry {
 struct KeyPrefix(u64, u64);
 
 impl KeyPrefix {
-    fn of(text: &str) -> Self {
+    fn new(text: &str) -> Self {
         let (mut bytes, len) = ([0; 16], text.len().min(16));
         bytes[..len].copy_from_slice(&text.as_bytes()[..len]);
         let number = u128::from_be_bytes(bytes);
@@ -63,7 +63,7 @@ impl Default for OtherEntry {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum EntryKey {
     One(Equivalent),
-    Several(Arc<[Equivalent]>),
+    Composite(Arc<[Equivalent]>),
 }
 
 impl Deref for EntryKey {
@@ -71,7 +71,7 @@ impl Deref for EntryKey {
     fn deref(&self) -> &[Equivalent] {
         match self {
             EntryKey::One(value) => std::slice::from_ref(value),
-            EntryKey::Several(values) => values,
+            EntryKey::Composite(values) => values,
         }
     }
 }
@@ -88,11 +88,13 @@ impl IndexEntry {
             [Equivalent(value)] if let Some(key) = as_integer(value) => {
                 IndexEntry::Integer(IntegerEntry { key, id })
             }
-            [Equivalent(Value::String(text))] => {
-                IndexEntry::String(StringEntry { head: KeyPrefix::of(text), key: Some(Arc::clone(text)), id })
-            }
+            [Equivalent(Value::String(text))] => IndexEntry::String(StringEntry {
+                prefix: KeyPrefix::new(text),
+                key: Some(Arc::clone(text)),
+                id,
+            }),
             [value] => IndexEntry::Other(OtherEntry { key: EntryKey::One(value.clone()), id }),
-            values => IndexEntry::Other(OtherEntry { key: EntryKey::Several(values.into()), id }),
+            values => IndexEntry::Other(OtherEntry { key: EntryKey::Composite(values.into()), id }),
         }
     }
 }
@@ -102,7 +104,7 @@ fn as_integer(value: &Value) -> Option<i64> {
     match value {
         Value::Integer(number) => Some(*number),
         Value::Float(number) => {
-            Some(*number as i64).filter(|cut| order(&Value::Integer(*cut), value).is_eq())
+            Some(*number as i64).filter(|truncated| order(&Value::Integer(*truncated), value).is_eq())
         }
         _ => None,
     }
@@ -143,7 +145,7 @@ impl Entries {
                 self.with_integers(key..=key).next()
             }
             [Equivalent(Value::String(text))] => self.with_string(text).next(),
-            _ => self.others_from(key).next().filter(|(own, _)| ***own == *key).map(|(_, id)| id),
+            _ => self.others_from(key).next().filter(|(existing, _)| ***existing == *key).map(|(_, id)| id),
         }
     }
 
@@ -157,9 +159,9 @@ impl Entries {
 
     /// Yields the entities whose key is this string.
     pub(crate) fn with_string(&self, text: &str) -> impl Iterator<Item = u64> {
-        let wanted = (KeyPrefix::of(text), Some(text));
-        let from = self.strings.after(|entry| (entry.head, entry.key.as_deref()) < wanted);
-        from.take_while(move |entry| (entry.head, entry.key.as_deref()) == wanted).map(|entry| entry.id)
+        let target = (KeyPrefix::new(text), Some(text));
+        let from = self.strings.after(|entry| (entry.prefix, entry.key.as_deref()) < target);
+        from.take_while(move |entry| (entry.prefix, entry.key.as_deref()) == target).map(|entry| entry.id)
     }
 
     /// Prefetches the entries for these keys. Returns entities that probably have the keys.
@@ -168,20 +170,21 @@ impl Entries {
         for key in keys {
             match key {
                 Value::Integer(number) => integers.push(*number),
-                Value::String(text) => heads.push((KeyPrefix::of(text), Some(&**text))),
+                Value::String(text) => heads.push((KeyPrefix::new(text), Some(&**text))),
                 _ => {}
             }
         }
         let by_integer =
             self.integers.prefetch(&integers, |entry, key| entry.key < *key).map(|entry| entry.id);
-        let by_string = self.strings.prefetch(&heads, |entry, key| (entry.head, entry.key.as_deref()) < *key);
+        let by_string =
+            self.strings.prefetch(&heads, |entry, key| (entry.prefix, entry.key.as_deref()) < *key);
         by_integer.chain(by_string.map(|entry| entry.id)).map(NodeId).collect()
     }
 
     /// Yields the entities whose key is a string that begins with `prefix`.
     pub(crate) fn with_prefix(&self, prefix: &str) -> impl Iterator<Item = u64> {
-        let first = (KeyPrefix::of(prefix), Some(prefix));
-        let from = self.strings.after(|entry| (entry.head, entry.key.as_deref()) < first);
+        let first = (KeyPrefix::new(prefix), Some(prefix));
+        let from = self.strings.after(|entry| (entry.prefix, entry.key.as_deref()) < first);
         let found =
             from.take_while(move |entry| entry.key.as_ref().is_some_and(|key| key.starts_with(prefix)));
         found.map(|entry| entry.id)
@@ -242,7 +245,7 @@ impl Entries {
 
 /// Collects unsorted entries for bulk loading.
 #[derive(Default)]
-pub(crate) struct Unsorted {
+pub(crate) struct BulkLoader {
     integers: Vec<IntegerEntry>,
     strings: Vec<StringEntry>,
     others: Vec<OtherEntry>,
@@ -268,7 +271,7 @@ impl Duplicates {
     }
 }
 
-impl Unsorted {
+impl BulkLoader {
     pub(crate) fn push(&mut self, key: &[Equivalent], id: u64) {
         match IndexEntry::new(key, id) {
             IndexEntry::Integer(entry) => self.integers.push(entry),
@@ -280,7 +283,7 @@ impl Unsorted {
     pub(crate) fn sort(mut self) -> (Entries, Duplicates) {
         let mut duplicates = Duplicates::default();
         duplicates.sort(&mut self.integers, |a, b| a.key == b.key, |entry| entry.id);
-        duplicates.sort(&mut self.strings, |a, b| a.head == b.head && a.key == b.key, |entry| entry.id);
+        duplicates.sort(&mut self.strings, |a, b| a.prefix == b.prefix && a.key == b.key, |entry| entry.id);
         duplicates.sort(&mut self.others, |a, b| a.key == b.key, |entry| entry.id);
         let entries = Entries {
             integers: SortedSet::from_sorted(self.integers),
@@ -305,7 +308,7 @@ mod tests {
         let values = [&floats[..], &integers, &strings, &[true.into(), vec![Value::from(1)].into()]].concat();
         let keys = || values.iter().map(|value| vec![Equivalent(value.clone())]);
         let mut model: Vec<_> = keys().cycle().zip(0..500_u64).collect();
-        let (mut inserted, mut unsorted) = (Entries::default(), Unsorted::default());
+        let (mut inserted, mut unsorted) = (Entries::default(), BulkLoader::default());
         for (key, id) in &model {
             inserted.insert(key, *id);
             unsorted.push(key, *id);

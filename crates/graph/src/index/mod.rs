@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 
-use self::entries::{Entries, Unsorted};
+use self::entries::{BulkLoader, Entries};
 use self::points::PointSet;
 use self::source::{IndexSource, Report};
 use self::trigrams::Trigrams;
@@ -32,7 +32,7 @@ pub(crate) type IndexKey = SmallVec<[Equivalent; 1]>;
 
 /// Returns the values of all `keys`, or None if a property is missing. NaN is equal to nothing, but is
 /// included, because a lookup for entities that have the property must find it.
-fn whole_key(keys: &[KeyId], properties: &Properties) -> Option<IndexKey> {
+fn complete_key(keys: &[KeyId], properties: &Properties) -> Option<IndexKey> {
     keys.iter()
         .map(|key| properties.iter().find(|(k, _)| k == key).map(|(_, value)| Equivalent(value.clone())))
         .collect()
@@ -43,7 +43,7 @@ fn whole_key(keys: &[KeyId], properties: &Properties) -> Option<IndexKey> {
 pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) -> SmallVec<[IndexKey; 1]> {
     match &definition.kind {
         IndexKind::Range | IndexKind::Text | IndexKind::Point => {
-            whole_key(&definition.keys, properties).into_iter().collect()
+            complete_key(&definition.keys, properties).into_iter().collect()
         }
         IndexKind::Fulltext { .. } => (0..)
             .zip(definition.keys.iter().map(|key| property(properties, *key)))
@@ -118,8 +118,8 @@ impl Index {
         Trigrams::from_entries(entries, report)
     }
 
-    pub(crate) fn derived_sets_fit_keys(&self) -> bool {
-        self.trigrams == self.build_trigrams(&|_| true) && self.points == PointSet::of(&self.entries)
+    pub(crate) fn derived_sets_match_keys(&self) -> bool {
+        self.trigrams == self.build_trigrams(&|_| true) && self.points == PointSet::build(&self.entries)
     }
 
     /// Returns an entity with exactly these values, or None if there is none.
@@ -131,7 +131,7 @@ impl Index {
         if let Some((field, value)) = self.field_of(&key) {
             return field.update(id, value, true);
         }
-        self.distinct += u64::from(self.is_only_one_with(&key));
+        self.distinct += u64::from(self.is_new_key(&key));
         self.entries.insert(&key, id);
         self.points.insert(&key, id);
         if let Some(text) = self.text_of(&key) {
@@ -151,12 +151,12 @@ impl Index {
         }
         self.points.remove(&key, id);
         self.len -= 1;
-        self.distinct -= u64::from(self.is_only_one_with(&key));
+        self.distinct -= u64::from(self.is_new_key(&key));
     }
 
     /// Returns whether an entity that is not in the index would be the only one with this key. For the index of a
     /// constraint, the caller has checked that.
-    fn is_only_one_with(&self, key: &IndexKey) -> bool {
+    fn is_new_key(&self, key: &IndexKey) -> bool {
         self.definition.owner.is_some() || self.find(key).is_none()
     }
 
@@ -169,16 +169,16 @@ impl Index {
                 let report = |done| report((field as f64 + done) / source.keys.len() as f64);
                 let values = source.scan(&report).map(|id| (id, source.properties.get(id, *key).to_value()));
                 let texts = values.filter(|(_, value)| fulltext::texts(value).next().is_some());
-                self.fields.push(InvertedIndex::build(Analyzer::named_or_default(analyzer), texts));
+                self.fields.push(InvertedIndex::build(Analyzer::by_name_or_default(analyzer), texts));
             }
         }
         if !self.definition.kind.is_ordered() {
             return None;
         }
         // The fraction of the time that the scan takes. The rest is sorting.
-        let (scan_share, mut unsorted) = (if self.has_trigrams() { 0.2 } else { 0.7 }, Unsorted::default());
+        let (scan_share, mut unsorted) = (if self.has_trigrams() { 0.2 } else { 0.7 }, BulkLoader::default());
         for id in source.scan(&|done| report(done * scan_share)) {
-            if let Some(key) = whole_key(&source.keys, &source.properties_of(id)) {
+            if let Some(key) = complete_key(&source.keys, &source.properties_of(id)) {
                 self.len += 1;
                 unsorted.push(&key, id);
             }
@@ -186,7 +186,7 @@ impl Index {
         let (entries, duplicates) = report(scan_share).then(|| unsorted.sort())?;
         (self.entries, self.distinct) = (entries, self.len - duplicates.count);
         self.trigrams = self.build_trigrams(&|done| report(scan_share + done * (1.0 - scan_share)));
-        self.points = PointSet::of(&self.entries);
+        self.points = PointSet::build(&self.entries);
         duplicates.first
     }
 
@@ -239,7 +239,7 @@ impl Index {
     pub(crate) fn seek(&self, range: &IndexRange, mut visit: impl FnMut(u64) -> bool) {
         let depth = range.equal.len();
         assert!(depth <= self.definition.keys.len(), "a lookup has more values than the index has keys");
-        if self.seek_directly(range, &mut visit).is_some() || range.equal.iter().any(never_equal) {
+        if self.seek_fast_path(range, &mut visit).is_some() || range.equal.iter().any(never_equal) {
             return;
         }
         let prefix: IndexKey = range.equal.iter().cloned().map(Equivalent).collect();
@@ -257,10 +257,10 @@ impl Index {
             if key[..depth] != prefix[..] {
                 return false;
             }
-            match if has_range { within(&key[depth].0, range) } else { Within::Yes } {
-                Within::Yes => visit(id),
-                Within::NotYet => true,
-                Within::Past => false,
+            match if has_range { range_position(&key[depth].0, range) } else { RangePosition::Inside } {
+                RangePosition::Inside => visit(id),
+                RangePosition::Before => true,
+                RangePosition::After => false,
             }
         });
     }
@@ -272,15 +272,17 @@ impl Index {
             Bound::Unbounded => None,
         });
         // Null sorts after all other values.
-        self.entries.scan_back(&[upper.unwrap_or_default()], |key, id| match within(&key[0].0, range) {
-            Within::Yes => visit(id),
-            _ => key >= lower.as_slice(),
+        self.entries.scan_back(&[upper.unwrap_or_default()], |key, id| {
+            match range_position(&key[0].0, range) {
+                RangePosition::Inside => visit(id),
+                _ => key >= lower.as_slice(),
+            }
         });
     }
 
     /// Handles lookups that need no scan, returning whether all matches were visited. Returns None for other
     /// lookups.
-    fn seek_directly(&self, range: &IndexRange, visit: impl FnMut(u64) -> bool) -> Option<bool> {
+    fn seek_fast_path(&self, range: &IndexRange, visit: impl FnMut(u64) -> bool) -> Option<bool> {
         if let Some(fragment) = range.fragment.as_ref().filter(|_| self.has_trigrams()) {
             return Some(match self.trigrams.candidates(fragment) {
                 Some(ids) => ids.into_iter().all(visit),
@@ -308,38 +310,38 @@ impl Index {
 
 /// Returns the integers between the bounds, if there is a bound and all bounds are integers.
 fn integers_in(range: &IndexRange) -> Option<std::ops::RangeInclusive<i64>> {
-    let end = |bound: &Bound, inwards, extreme| match bound {
+    let end = |bound: &Bound, step, extreme| match bound {
         Bound::Unbounded => Some(extreme),
         Bound::Included(Value::Integer(limit)) => Some(*limit),
-        Bound::Excluded(Value::Integer(limit)) => limit.checked_add(inwards),
+        Bound::Excluded(Value::Integer(limit)) => limit.checked_add(step),
         _ => None,
     };
     let has_bound = !matches!((&range.lower, &range.upper), (Bound::Unbounded, Bound::Unbounded));
     has_bound.then_some(end(&range.lower, 1, i64::MIN)?..=end(&range.upper, -1, i64::MAX)?)
 }
 
-/// Whether an entry is in the range of a lookup. `NotYet`: it is not, but later entries may be. `Past`:
-/// neither it nor any later entry is.
-enum Within {
-    NotYet,
-    Yes,
-    Past,
+/// An entry's position relative to a lookup range. After `Before` later entries may still match; after `After`
+/// none can.
+enum RangePosition {
+    Before,
+    Inside,
+    After,
 }
 
 /// Returns whether a value is in the range. Cypher's comparison decides this; orderability only decides when
 /// the scan can end.
-fn within(value: &Value, range: &IndexRange) -> Within {
+fn range_position(value: &Value, range: &IndexRange) -> RangePosition {
     if let Some(prefix) = &range.prefix {
         return match value {
-            Value::String(text) if text.starts_with(prefix.as_ref()) => Within::Yes,
-            _ => Within::Past,
+            Value::String(text) if text.starts_with(prefix.as_ref()) => RangePosition::Inside,
+            _ => RangePosition::After,
         };
     }
-    let side = |bound: &Bound, wanted: Ordering| match bound {
+    let side = |bound: &Bound, expected: Ordering| match bound {
         Bound::Unbounded => Some(true),
         Bound::Included(limit) | Bound::Excluded(limit) => match compare::compare(value, limit) {
             compare::Comparison::Ordered(Ordering::Equal) => Some(matches!(bound, Bound::Included(_))),
-            compare::Comparison::Ordered(ordering) => Some(ordering == wanted),
+            compare::Comparison::Ordered(ordering) => Some(ordering == expected),
             compare::Comparison::Unordered => Some(false),
             // Unordered values such as durations still satisfy `x <= x`.
             compare::Comparison::Null => (matches!(bound, Bound::Included(_))
@@ -348,15 +350,15 @@ fn within(value: &Value, range: &IndexRange) -> Within {
         },
     };
     match (side(&range.lower, Ordering::Greater), side(&range.upper, Ordering::Less)) {
-        (Some(true), Some(true)) => Within::Yes,
+        (Some(true), Some(true)) => RangePosition::Inside,
         // The scan ends at a value that sorts after the upper bound. Without an upper bound, it ends at the
-        // first value whose type sorts after that of the lower bound.
+        // first value whose type sorts after the lower bound's type.
         _ => match &range.upper {
             Bound::Included(limit) | Bound::Excluded(limit) if compare::order(value, limit).is_gt() => {
-                Within::Past
+                RangePosition::After
             }
-            Bound::Unbounded if sorts_after_type(&range.lower, value) => Within::Past,
-            _ => Within::NotYet,
+            Bound::Unbounded if sorts_after_type(&range.lower, value) => RangePosition::After,
+            _ => RangePosition::Before,
         },
     }
 }

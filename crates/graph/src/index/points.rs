@@ -1,7 +1,7 @@
 //! The part of an index that finds the points in a box.
 //!
-//! A search reads the strip between the box's x bounds. The keys of the index have that order too, but each
-//! of them lies behind two pointers, so the coordinates are also kept in a compact set.
+//! A search reads the strip between the box's x bounds. The keys of the index have that order too, but
+//! reading one takes two indirections, so the coordinates are also kept in a compact set.
 
 use super::entries::Entries;
 use crate::store::sorted_set::SortedSet;
@@ -30,7 +30,7 @@ fn entry(key: &[Equivalent], id: u64) -> Option<PointEntry> {
 }
 
 impl PointSet {
-    pub(super) fn of(entries: &Entries) -> Self {
+    pub(super) fn build(entries: &Entries) -> Self {
         let mut points: Vec<_> = entries.others_from(&[]).filter_map(|(key, id)| entry(key, id)).collect();
         points.sort_unstable();
         Self(SortedSet::from_sorted(points))

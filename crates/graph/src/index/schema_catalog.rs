@@ -14,13 +14,13 @@ use super::Index;
 use crate::{ConstraintDefinition, EntityKind};
 
 /// Implemented by indexes and by constraints.
-pub(crate) trait Covers: Clone {
+pub(crate) trait SchemaObject: Clone {
     fn name(&self) -> &Arc<str>;
     /// Returns every label or relationship type that it covers.
     fn entities(&self) -> SmallVec<[EntityKind; 1]>;
 }
 
-impl Covers for Index {
+impl SchemaObject for Index {
     fn name(&self) -> &Arc<str> {
         &self.definition.name
     }
@@ -30,7 +30,7 @@ impl Covers for Index {
     }
 }
 
-impl Covers for ConstraintDefinition {
+impl SchemaObject for ConstraintDefinition {
     fn name(&self) -> &Arc<str> {
         &self.name
     }
@@ -57,7 +57,7 @@ impl<T> Default for SchemaCatalog<T> {
     }
 }
 
-impl<T: Covers> SchemaCatalog<T> {
+impl<T: SchemaObject> SchemaCatalog<T> {
     pub fn iter(&self) -> impl Iterator<Item = &T> + '_ {
         self.by_number.values().map(|entry| &**entry)
     }
@@ -83,8 +83,7 @@ impl<T: Covers> SchemaCatalog<T> {
         self.by_number.get_max().map_or(0, |(number, _)| number + 1)
     }
 
-    /// Returns the numbers of those that cover any of these labels or types, in ascending order and without
-    /// duplicates.
+    /// Returns the sorted, distinct numbers of the objects that cover any of these labels or types.
     pub fn covering(&self, entities: impl Iterator<Item = EntityKind>) -> Numbers {
         let mut found = Numbers::new();
         if self.by_number.is_empty() {
@@ -134,7 +133,7 @@ mod tests {
     #[derive(Clone, Debug, PartialEq)]
     struct One(Arc<str>, Vec<u16>);
 
-    impl Covers for One {
+    impl SchemaObject for One {
         fn name(&self) -> &Arc<str> {
             &self.0
         }
@@ -145,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn each_is_found_by_name_and_by_every_label_until_it_is_removed() {
+    fn lookup_by_name_and_label_reflects_removals() {
         let covering = |all: &SchemaCatalog<One>, labels: &[u16]| {
             all.covering(labels.iter().map(|label| EntityKind::Node(LabelId(*label)))).to_vec()
         };

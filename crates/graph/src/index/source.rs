@@ -47,8 +47,8 @@ impl IndexSource {
         self.members.iter().zip(&other.members).for_each(|(old, new)| old.diff(new, &mut pages));
         let changed = |page| {
             let (old, new) = (self.word(page), other.word(page));
-            let of_key = |key| self.properties.changed_slots(&other.properties, page, key, old & new);
-            self.keys.iter().fold(old ^ new, |slots, key| slots | of_key(*key))
+            let for_key = |key| self.properties.changed_slots(&other.properties, page, key, old & new);
+            self.keys.iter().fold(old ^ new, |slots, key| slots | for_key(*key))
         };
         ids_in(pages, changed).collect()
     }
@@ -58,7 +58,7 @@ impl IndexSource {
     }
 
     pub(crate) fn properties_of(&self, id: u64) -> PropertyList {
-        self.properties.list_of_keys(id, &self.keys)
+        self.properties.select_keys(id, &self.keys)
     }
 
     fn word(&self, page: u64) -> u64 {

@@ -82,7 +82,7 @@ impl Trigrams {
         let trigrams = trigrams_of(&fragment.as_bytes()[..fragment.len().min(TEXT_BYTES_MAX)]);
         let mut chosen = trigrams.iter().step_by(trigrams.len().div_ceil(LISTS_MAX).max(1));
         let mut ids: Vec<_> = self.list(*chosen.next()?).collect();
-        chosen.for_each(|trigram| self.keep_listed(*trigram, &mut ids));
+        chosen.for_each(|trigram| self.intersect(*trigram, &mut ids));
         ids.extend(self.list(LONG));
         Some(ids)
     }
@@ -98,18 +98,18 @@ impl Trigrams {
     }
 
     /// Intersects the sorted ids with a trigram's posting list.
-    fn keep_listed(&self, trigram: u32, ids: &mut Vec<u64>) {
+    fn intersect(&self, trigram: u32, ids: &mut Vec<u64>) {
         let mut rest = self.entries_from(entry(trigram, 0));
         let mut next = rest.next();
         ids.retain(|id| {
-            let wanted = entry(trigram, *id);
-            if next.is_some_and(|next| next < wanted) {
-                next = rest.by_ref().take(LINEAR_SKIP_MAX).find(|entry| *entry >= wanted).or_else(|| {
-                    rest = self.entries_from(wanted);
+            let target = entry(trigram, *id);
+            if next.is_some_and(|next| next < target) {
+                next = rest.by_ref().take(LINEAR_SKIP_MAX).find(|entry| *entry >= target).or_else(|| {
+                    rest = self.entries_from(target);
                     rest.next()
                 });
             }
-            next == Some(wanted)
+            next == Some(target)
         });
     }
 }

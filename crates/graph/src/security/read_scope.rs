@@ -22,7 +22,7 @@ pub enum ReadScope {
 }
 
 impl ReadScope {
-    pub(super) fn of(rights: &Rights) -> Self {
+    pub(super) fn new(rights: &Rights) -> Self {
         let reading = || rights.privileges().iter().filter(|privilege| reads(privilege).contains(&true));
         let is_denied = reading().any(|privilege| privilege.is_denied);
         if !is_denied && !ResolvedPrivileges::new(rights, &Tokens::default()).hides() {

@@ -7,7 +7,7 @@ use super::scope::{PropertyScope, Scope};
 use crate::tokens::{Tokens, TokensVersion};
 use crate::{KeyId, LabelId, TokenKind, TypeId};
 
-/// What one user may see and change in a graph.
+/// A user's read and write privileges on one graph.
 #[derive(Debug)]
 pub(crate) struct ResolvedPrivileges {
     /// The token version used for resolution. New tokens require resolving again, because a privilege may
@@ -20,7 +20,7 @@ pub(crate) struct ResolvedPrivileges {
     pub(crate) changes: Changes,
 }
 
-/// What one user may change.
+/// A user's write privileges.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     pub(crate) create_nodes: Scope<LabelId>,
@@ -49,7 +49,7 @@ impl ResolvedPrivileges {
             resolved.add(privilege, tokens);
         }
         let kinds = [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey];
-        let may_create = |kind: &TokenKind| rights.allow(&action_for_new(*kind).into());
+        let may_create = |kind: &TokenKind| rights.allows(&action_for_new(*kind).into());
         resolved.changes.new_names = kinds.into_iter().filter(may_create).collect();
         resolved
     }
@@ -138,13 +138,13 @@ fn add_to<T: Copy + Ord>(
     if action.contains(Action::Traverse) && (!is_denied || privilege.resource == Resource::All) {
         traverse.add(is_denied, name);
     }
-    for (wanted, scope) in [(Action::CreateElement, create), (Action::DeleteElement, delete)] {
-        if action.contains(wanted) {
+    for (expected, scope) in [(Action::CreateElement, create), (Action::DeleteElement, delete)] {
+        if action.contains(expected) {
             scope.add(is_denied, name);
         }
     }
-    for (wanted, scope) in [(Action::Read, read), (Action::SetProperty, set)] {
-        if let Some(key) = key.filter(|_| action.contains(wanted)) {
+    for (expected, scope) in [(Action::Read, read), (Action::SetProperty, set)] {
+        if let Some(key) = key.filter(|_| action.contains(expected)) {
             scope.add(is_denied, name, key);
         }
     }

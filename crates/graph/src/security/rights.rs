@@ -1,4 +1,4 @@
-//! What one user may do with one database.
+//! A user's effective privileges on one database.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -11,7 +11,7 @@ use crate::tokens::Tokens;
 
 /// The privileges of a user on one database, from all roles of the user.
 ///
-/// It is shown as the user and the roles: `user 'alice' with roles [PUBLIC, reader]`.
+/// Displayed as: `user 'alice' with roles [PUBLIC, reader]`.
 #[derive(Debug)]
 pub struct Rights {
     /// The name of the user, for messages.
@@ -28,7 +28,7 @@ pub struct Rights {
 
 impl Rights {
     pub fn read_scope(&self) -> ReadScope {
-        *self.read_scope.get_or_init(|| ReadScope::of(self))
+        *self.read_scope.get_or_init(|| ReadScope::new(self))
     }
 
     pub fn new(user: &str, database: &str, roles: Vec<Arc<str>>, privileges: Vec<Privilege>) -> Self {
@@ -46,8 +46,8 @@ impl Rights {
         &self.privileges
     }
 
-    /// Returns whether the user may do this: a privilege grants it, and none denies it.
-    pub fn allow(&self, requirement: &Requirement) -> bool {
+    /// Returns whether the requirement is granted and not denied.
+    pub fn allows(&self, requirement: &Requirement) -> bool {
         let mut covering =
             self.privileges.iter().filter(|privilege| applies_to(privilege, requirement)).peekable();
         covering.peek().is_some() && covering.all(|privilege| !privilege.is_denied)
@@ -89,8 +89,8 @@ impl Rights {
             && writes.all(|privilege| !privilege.is_denied)
     }
 
-    /// Yields the labels that decide what the user sees of a node.
-    pub fn labels_of_reads(&self) -> impl Iterator<Item = &Arc<str>> {
+    /// Yields the labels that affect node visibility.
+    pub fn read_labels(&self) -> impl Iterator<Item = &Arc<str>> {
         self.privileges.iter().filter_map(|privilege| match &privilege.segment {
             Segment::Nodes(label) if !Action::Write.contains(privilege.action) => label.as_ref(),
             _ => None,
@@ -98,7 +98,7 @@ impl Rights {
     }
 
     /// Returns whether these rights have every grant of `earlier`, and no additional denials.
-    pub fn include(&self, earlier: &Rights) -> bool {
+    pub fn includes(&self, earlier: &Rights) -> bool {
         earlier.privileges.iter().all(|privilege| privilege.is_denied || self.privileges.contains(privilege))
             && self
                 .privileges
@@ -106,14 +106,14 @@ impl Rights {
                 .all(|privilege| !privilege.is_denied || earlier.privileges.contains(privilege))
     }
 
-    /// Returns what the user may see and change in a graph with these names.
+    /// Returns the privileges resolved against these tokens.
     pub(crate) fn resolved(&self, tokens: &Tokens) -> Arc<ResolvedPrivileges> {
-        let mut kept = self.resolved.lock().unwrap_or_else(PoisonError::into_inner);
-        match &*kept {
+        let mut cached = self.resolved.lock().unwrap_or_else(PoisonError::into_inner);
+        match &*cached {
             Some(resolved) if resolved.matches(tokens) => Arc::clone(resolved),
             _ => {
                 let resolved = Arc::new(ResolvedPrivileges::new(self, tokens));
-                *kept = Some(Arc::clone(&resolved));
+                *cached = Some(Arc::clone(&resolved));
                 resolved
             }
         }
@@ -164,7 +164,7 @@ mod tests {
     use crate::Resource;
 
     #[test]
-    fn a_requirement_needs_a_grant_that_nothing_denies() {
+    fn deny_overrides_grant() {
         let privileges = [
             (false, Execute, Segment::Glob("db.*".into())),
             (true, Execute, Segment::Glob("db.index.fulltext.query?odes".into())),
@@ -179,13 +179,13 @@ mod tests {
             resource: Resource::All,
         });
         let rights = Rights::new("alice", "neo4j", vec!["PUBLIC".into(), "r".into()], privileges.into());
-        let may = |action, name: &str| rights.allow(&Requirement { action, name: name.into() });
-        assert!(may(Execute, "db.labels") && !may(Execute, "apoc.cypher.run"));
-        assert!(!may(Execute, "db.index.fulltext.queryNodes"));
-        assert!(may(Execute, "db.index.fulltext.queryRelationships"));
-        assert!(!may(ExecuteFunction, "db.labels"), "a procedure is not a function");
-        assert!(may(CreateUser, "") && !may(SetPasswords, "bob") && !may(CreateIndex, ""));
-        assert!(may(Impersonate, "bob") && !may(Impersonate, "Bob"));
+        let allows = |action, name: &str| rights.allows(&Requirement { action, name: name.into() });
+        assert!(allows(Execute, "db.labels") && !allows(Execute, "apoc.cypher.run"));
+        assert!(!allows(Execute, "db.index.fulltext.queryNodes"));
+        assert!(allows(Execute, "db.index.fulltext.queryRelationships"));
+        assert!(!allows(ExecuteFunction, "db.labels"), "a procedure is not a function");
+        assert!(allows(CreateUser, "") && !allows(SetPasswords, "bob") && !allows(CreateIndex, ""));
+        assert!(allows(Impersonate, "bob") && !allows(Impersonate, "Bob"));
         assert_eq!(rights.to_string(), "user 'alice' with roles [PUBLIC, r]");
     }
 }

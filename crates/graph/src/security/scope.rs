@@ -10,7 +10,7 @@ struct NameSet<T> {
     /// Whether the set contains all of them, including those that are created later.
     all: bool,
     /// The members if `all` is false, sorted.
-    some: Vec<T>,
+    members: Vec<T>,
 }
 
 impl<T: Copy + Ord> NameSet<T> {
@@ -18,31 +18,31 @@ impl<T: Copy + Ord> NameSet<T> {
         match name {
             None => self.all = true,
             Some(name) => {
-                if let Err(at) = self.some.binary_search(&name) {
-                    self.some.insert(at, name);
+                if let Err(at) = self.members.binary_search(&name) {
+                    self.members.insert(at, name);
                 }
             }
         }
     }
 
     fn has(&self, name: T) -> bool {
-        self.all || self.some.binary_search(&name).is_ok()
+        self.all || self.members.binary_search(&name).is_ok()
     }
 
     /// Returns whether the set applies to an entity with these names. A set of all names also applies to a node
     /// without labels.
-    fn has_any(&self, of: &[T]) -> bool {
+    fn has_any(&self, names: &[T]) -> bool {
         // A node can have thousands of labels, and `contains` is vectorized.
         self.all
-            || if of.len() > self.some.len() {
-                self.some.iter().any(|name| of.contains(name))
+            || if names.len() > self.members.len() {
+                self.members.iter().any(|name| names.contains(name))
             } else {
-                of.iter().any(|name| self.has(*name))
+                names.iter().any(|name| self.has(*name))
             }
     }
 
     fn is_empty(&self) -> bool {
-        !self.all && self.some.is_empty()
+        !self.all && self.members.is_empty()
     }
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct Scope<T> {
 
 impl<T> Default for Scope<T> {
     fn default() -> Self {
-        let none = || NameSet { all: false, some: Vec::new() };
+        let none = || NameSet { all: false, members: Vec::new() };
         Self { granted: none(), denied: none() }
     }
 }
@@ -120,11 +120,11 @@ impl<T: Copy + Ord> PropertyScope<T> {
     }
 
     /// Returns whether the action could be allowed on this property for any entity.
-    pub(crate) fn allows_somewhere(&self, key: KeyId) -> bool {
+    pub(crate) fn allows_for_any(&self, key: KeyId) -> bool {
         let mut scopes = vec![&self.all];
         scopes.extend(self.by_key.get(&key));
         let is_denied = |name: T| scopes.iter().any(|scope| scope.denied.has(name));
-        let mut granted = scopes.iter().flat_map(|scope| &scope.granted.some);
+        let mut granted = scopes.iter().flat_map(|scope| &scope.granted.members);
         !scopes.iter().any(|scope| scope.denied.all)
             && (scopes.iter().any(|scope| scope.granted.all) || granted.any(|name| !is_denied(*name)))
     }

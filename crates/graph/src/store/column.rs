@@ -4,7 +4,7 @@
 
 use triomphe::Arc;
 
-use super::prefetch::Counted;
+use super::prefetch::RefCounted;
 use super::slots::{SLOTS, clear, get_or_insert, item, slots_of};
 use crate::{FloatList, KeyId, Value, ValueRef};
 
@@ -40,7 +40,7 @@ impl Default for Tagged {
     }
 }
 
-impl Counted for Tagged {
+impl RefCounted for Tagged {
     #[inline(always)]
     fn prefetch_count(&self) {
         if let Self::Plain(value) = self {
@@ -55,7 +55,7 @@ impl From<Value> for Tagged {
     }
 }
 
-impl Counted for PropertyColumn {
+impl RefCounted for PropertyColumn {
     #[inline(always)]
     fn prefetch_count(&self) {
         match &self.values {
@@ -69,7 +69,7 @@ impl Counted for PropertyColumn {
 }
 
 impl PropertyColumn {
-    /// Makes a column with one value, which must not be null.
+    /// Creates a column with one value, which must not be null.
     pub(crate) fn new(key: KeyId, slot: usize, value: Value) -> Self {
         let values = match value {
             Value::Integer(number) => Values::Integers(Arc::from_iter([number])),

@@ -43,13 +43,13 @@ impl IdSet {
         out: &mut Vec<T>,
         wrap: impl Fn(u64) -> T,
     ) -> Option<u64> {
-        let mut left = limit;
+        let mut remaining = limit;
         self.words.find_from(from / 64, &mut |number, &word| {
             let word = if number == from / 64 { word & (u64::MAX << (from % 64)) } else { word };
             let (first, count) = (number * 64, word.count_ones() as usize);
             let mut ids = slots_of(word).map(|slot| first + slot as u64);
-            if count > left {
-                out.extend(ids.by_ref().take(left).map(&wrap));
+            if count > remaining {
+                out.extend(ids.by_ref().take(remaining).map(&wrap));
                 return ids.next();
             }
             if count == 64 {
@@ -57,7 +57,7 @@ impl IdSet {
             } else {
                 out.extend(ids.map(&wrap));
             }
-            left -= count;
+            remaining -= count;
             None
         })
     }
@@ -93,9 +93,9 @@ impl IdSet {
     }
 
     /// Counts the ids at or above `from` that satisfy a predicate.
-    pub(crate) fn count_from(&self, from: u64, keep: impl Fn(u64) -> bool) -> u64 {
+    pub(crate) fn count_from(&self, from: u64, filter: impl Fn(u64) -> bool) -> u64 {
         let mut count = 0;
-        self.scan_where(from, usize::MAX, keep, |_| count += 1);
+        self.scan_where(from, usize::MAX, filter, |_| count += 1);
         count
     }
 
@@ -104,23 +104,23 @@ impl IdSet {
         &self,
         from: u64,
         limit: usize,
-        keep: impl Fn(u64) -> bool,
+        filter: impl Fn(u64) -> bool,
         mut take: impl FnMut(u64),
     ) -> Option<u64> {
-        let mut taken = 0;
+        let mut count = 0;
         self.words.find_from(from / 64, &mut |number, &word| {
             let mut rest = if number == from / 64 { word & (u64::MAX << (from % 64)) } else { word };
             while rest != 0 {
                 let id = number * 64 + u64::from(rest.trailing_zeros());
                 rest &= rest - 1;
-                if !keep(id) {
+                if !filter(id) {
                     continue;
                 }
-                if taken == limit {
+                if count == limit {
                     return Some(id);
                 }
                 take(id);
-                taken += 1;
+                count += 1;
             }
             None
         })

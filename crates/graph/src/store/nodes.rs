@@ -5,7 +5,7 @@
 use triomphe::Arc;
 
 use super::pages::Pages;
-use super::prefetch::{Counted, prefetch};
+use super::prefetch::{RefCounted, prefetch};
 use super::record::NodeRecord;
 use super::slots::{SLOTS, clear, get_or_insert, item, locate, slots_of};
 
@@ -18,24 +18,24 @@ pub(crate) struct Nodes {
 struct NodePage {
     /// One bit for each node that exists.
     alive: u64,
-    /// The record of all nodes, unless `each` exists.
+    /// The record of all nodes, unless `records` exists.
     common: NodeRecord,
-    each: Option<Arc<[NodeRecord]>>,
+    records: Option<Arc<[NodeRecord]>>,
 }
 
-impl Counted for NodeRecord {}
+impl RefCounted for NodeRecord {}
 
-impl Counted for NodePage {
+impl RefCounted for NodePage {
     #[inline(always)]
     fn prefetch_count(&self) {
-        self.each.prefetch_count();
+        self.records.prefetch_count();
     }
 }
 
 impl NodePage {
     #[inline]
     fn record(&self, slot: usize) -> &NodeRecord {
-        self.each.as_ref().map_or(&self.common, |each| item::<SLOTS, _>(each, self.alive, slot))
+        self.records.as_ref().map_or(&self.common, |records| item::<SLOTS, _>(records, self.alive, slot))
     }
 }
 
@@ -60,11 +60,12 @@ impl Nodes {
         let (page, slot) = locate(id);
         let page = self.pages.get_mut(page);
         if page.alive & !(1 << slot) == 0 {
-            (page.common, page.each) = (record, None);
-        } else if page.each.is_some() || page.common != record {
-            let each =
-                page.each.get_or_insert_with(|| slots_of(page.alive).map(|_| page.common.clone()).collect());
-            *get_or_insert::<SLOTS, _>(each, page.alive, slot) = record;
+            (page.common, page.records) = (record, None);
+        } else if page.records.is_some() || page.common != record {
+            let records = page
+                .records
+                .get_or_insert_with(|| slots_of(page.alive).map(|_| page.common.clone()).collect());
+            *get_or_insert::<SLOTS, _>(records, page.alive, slot) = record;
         }
         page.alive |= 1 << slot;
     }
@@ -73,8 +74,8 @@ impl Nodes {
     pub(crate) fn delete(&mut self, id: u64) {
         let (number, slot) = locate(id);
         let page = self.pages.get_mut(number);
-        if let Some(each) = &mut page.each {
-            clear::<SLOTS, _>(each, page.alive, slot);
+        if let Some(records) = &mut page.records {
+            clear::<SLOTS, _>(records, page.alive, slot);
         }
         page.alive &= !(1 << slot);
         if page.alive == 0 {

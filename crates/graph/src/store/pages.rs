@@ -10,7 +10,7 @@
 
 use triomphe::Arc;
 
-use super::prefetch::{Counted, prefetch_counts};
+use super::prefetch::{RefCounted, prefetch_counts};
 use super::slots::{clear, get_or_insert, item, slots_of};
 
 /// Each level of the tree uses this many bits of an index.
@@ -28,7 +28,7 @@ pub(crate) enum Pages<T> {
     Inner { first: u64, shift: u32, children: Arc<Children<T>> },
 }
 
-impl<T> Counted for Pages<T> {
+impl<T> RefCounted for Pages<T> {
     #[inline(always)]
     fn prefetch_count(&self) {
         match self {
@@ -60,7 +60,7 @@ impl<T> Drop for Children<T> {
 
 /// Returns a slice for writing. A slice that another version shares is copied first.
 #[inline]
-pub(crate) fn make_slice_mut<T: Clone + Counted>(slice: &mut Arc<[T]>) -> &mut [T] {
+pub(crate) fn make_slice_mut<T: Clone + RefCounted>(slice: &mut Arc<[T]>) -> &mut [T] {
     if !slice.is_unique() {
         prefetch_counts(slice);
         *slice = slice.iter().cloned().collect();
@@ -70,7 +70,7 @@ pub(crate) fn make_slice_mut<T: Clone + Counted>(slice: &mut Arc<[T]>) -> &mut [
 
 /// Like `Arc::make_mut`, with the copy path out of line.
 #[inline(always)]
-pub(crate) fn own<T: Clone>(shared: &mut Arc<T>) -> &mut T {
+pub(crate) fn make_mut<T: Clone>(shared: &mut Arc<T>) -> &mut T {
     #[cold]
     #[inline(never)]
     fn copy<T: Clone>(shared: &mut Arc<T>) {
@@ -89,11 +89,11 @@ fn slot_at(index: u64, shift: u32) -> usize {
 
 /// Returns the lowest index of the tree node to which an index belongs at a level.
 #[inline(always)]
-fn first_at(index: u64, shift: u32) -> u64 {
+fn base_index(index: u64, shift: u32) -> u64 {
     index & (u64::MAX << BITS << shift)
 }
 
-impl<T: Clone + Default + Counted> Pages<T> {
+impl<T: Clone + Default + RefCounted> Pages<T> {
     #[inline(always)]
     pub(crate) fn get(&self, index: u64) -> Option<&T> {
         let (mut tree, slot) = (self, slot_at(index, 0));
@@ -101,7 +101,7 @@ impl<T: Clone + Default + Counted> Pages<T> {
             tree = &children.0[slot_at(index, *shift)];
         }
         let Pages::Leaf { first, present, items } = tree else { return None };
-        (*first == first_at(index, 0) && present >> slot & 1 == 1)
+        (*first == base_index(index, 0) && present >> slot & 1 == 1)
             .then(|| item::<FAN_OUT, T>(items, (*present).into(), slot))
     }
 
@@ -110,12 +110,14 @@ impl<T: Clone + Default + Counted> Pages<T> {
     pub(crate) fn get_mut(&mut self, index: u64) -> &mut T {
         let (mut tree, slot) = (self, slot_at(index, 0));
         loop {
-            if tree.position().is_none_or(|(first, shift)| first != first_at(index, shift)) {
+            if tree.position().is_none_or(|(first, shift)| first != base_index(index, shift)) {
                 tree.extend_to(index);
             }
             match tree {
                 Pages::Empty => unreachable!("the tree was extended"),
-                Pages::Inner { shift, children, .. } => tree = &mut own(children).0[slot_at(index, *shift)],
+                Pages::Inner { shift, children, .. } => {
+                    tree = &mut make_mut(children).0[slot_at(index, *shift)]
+                }
                 Pages::Leaf { present, items, .. } => {
                     let before = std::mem::replace(present, *present | 1 << slot);
                     return get_or_insert::<FAN_OUT, T>(items, before.into(), slot);
@@ -124,7 +126,7 @@ impl<T: Clone + Default + Counted> Pages<T> {
         }
     }
 
-    /// Returns `first` and `shift` of the root.
+    /// Returns the root's `first` and `shift`.
     #[inline(always)]
     fn position(&self) -> Option<(u64, u32)> {
         match *self {
@@ -139,12 +141,12 @@ impl<T: Clone + Default + Counted> Pages<T> {
     fn extend_to(&mut self, index: u64) {
         *self = match self.position() {
             None => {
-                Pages::Leaf { first: first_at(index, 0), present: 0, items: Arc::from_iter([T::default()]) }
+                Pages::Leaf { first: base_index(index, 0), present: 0, items: Arc::from_iter([T::default()]) }
             }
             Some((first, _)) => {
                 let (shift, mut children) = ((first ^ index).ilog2() / BITS * BITS, Children::default());
                 children.0[slot_at(first, shift)] = std::mem::take(self);
-                Pages::Inner { first: first_at(index, shift), shift, children: Arc::new(children) }
+                Pages::Inner { first: base_index(index, shift), shift, children: Arc::new(children) }
             }
         };
     }
@@ -154,7 +156,7 @@ impl<T: Clone + Default + Counted> Pages<T> {
         let slot = slot_at(index, 0);
         match self {
             Pages::Leaf { first, present, items }
-                if *first == first_at(index, 0) && *present >> slot & 1 == 1 =>
+                if *first == base_index(index, 0) && *present >> slot & 1 == 1 =>
             {
                 clear::<FAN_OUT, T>(items, (*present).into(), slot);
                 *present &= !(1 << slot);
@@ -163,7 +165,7 @@ impl<T: Clone + Default + Counted> Pages<T> {
                 }
             }
             Pages::Inner { shift, children, .. } => {
-                let children = &mut own(children).0;
+                let children = &mut make_mut(children).0;
                 children[slot_at(index, *shift)].remove(index);
                 let mut rest = children.iter_mut().filter(|child| !matches!(child, Pages::Empty));
                 if let (Some(only), None) = (rest.next(), rest.next()) {
@@ -209,7 +211,7 @@ impl<T: Clone + Default + Counted> Pages<T> {
             | (lower, Pages::Inner { first, shift, children })
                 if let Some((start, level)) = lower.position()
                     && level < *shift
-                    && first_at(start, *shift) == *first =>
+                    && base_index(start, *shift) == *first =>
             {
                 for (slot, child) in children.0.iter().enumerate() {
                     child.diff(if slot == slot_at(start, *shift) { lower } else { &Pages::Empty }, out);
@@ -271,8 +273,8 @@ mod tests {
                 prop_assert!(model.keys().chain(old.1.keys()).all(is_covered));
                 for (pages, model) in [(&old.0, &old.1), (&pages, &model)] {
                     let mut rest = model.range(from..);
-                    let wrong = pages.find_from(from, &mut |index, item| (rest.next() != Some((&index, item))).then_some(index));
-                    prop_assert_eq!((wrong, rest.next(), is_compact(pages)), (None, None, true));
+                    let mismatch = pages.find_from(from, &mut |index, item| (rest.next() != Some((&index, item))).then_some(index));
+                    prop_assert_eq!((mismatch, rest.next(), is_compact(pages)), (None, None, true));
                 }
             }
             model.keys().for_each(|index| pages.remove(*index));

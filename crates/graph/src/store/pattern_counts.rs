@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::pages::Pages;
-use super::prefetch::Counted;
+use super::prefetch::RefCounted;
 use crate::{Direction, LabelId, TypeId};
 
 /// The key of a count of relationships: the label of the node at one end, whether that is the start
@@ -24,7 +24,7 @@ struct LabelCounts {
     by_type: Pages<[u64; 2]>,
 }
 
-impl Counted for LabelCounts {}
+impl RefCounted for LabelCounts {}
 
 impl PatternCounts {
     pub(crate) fn get(&self, (label, direction, type_id): PatternKey) -> u64 {
@@ -37,9 +37,9 @@ impl PatternCounts {
 
     pub(crate) fn add(&mut self, label: LabelId, direction: Direction, type_id: TypeId, change: i64) {
         let LabelCounts { total, by_type } = self.by_label.get_mut(u64::from(label.0));
-        let of_type = by_type.get_mut(u64::from(type_id.0));
-        self.pairs += u64::from(*of_type == [0; 2]);
-        for counts in [total, &mut *of_type] {
+        let type_counts = by_type.get_mut(u64::from(type_id.0));
+        self.pairs += u64::from(*type_counts == [0; 2]);
+        for counts in [total, &mut *type_counts] {
             let count = &mut counts[direction as usize];
             let Some(changed) = count.checked_add_signed(change) else {
                 panic!(
@@ -48,7 +48,7 @@ impl PatternCounts {
             };
             *count = changed;
         }
-        if *of_type == [0; 2] {
+        if *type_counts == [0; 2] {
             self.pairs -= 1;
             by_type.remove(u64::from(type_id.0));
         }
@@ -57,14 +57,14 @@ impl PatternCounts {
     /// Returns all counts that are not 0, for the self-check.
     pub(crate) fn all(&self) -> BTreeMap<PatternKey, u64> {
         let mut all = BTreeMap::new();
-        self.by_label.for_each(|label, of_label| {
+        self.by_label.for_each(|label, for_label| {
             let mut add = |type_id, counts: [u64; 2]| {
                 let keys = [Direction::Outgoing, Direction::Incoming]
                     .map(|side| (LabelId(label as u16), side, type_id));
                 all.extend(keys.into_iter().zip(counts).filter(|(_, count)| *count > 0));
             };
-            add(None, of_label.total);
-            of_label.by_type.for_each(|type_id, counts| add(Some(TypeId(type_id as u16)), *counts));
+            add(None, for_label.total);
+            for_label.by_type.for_each(|type_id, counts| add(Some(TypeId(type_id as u16)), *counts));
         });
         all
     }

@@ -34,7 +34,7 @@ fn prefetch_line(address: *const u8) {
 ///
 /// Cloning or dropping a page changes the reference count of each of its items. These updates are atomic,
 /// which would serialize their cache misses.
-pub(crate) trait Counted {
+pub(crate) trait RefCounted {
     /// Prefetches the item's reference count, if it has one.
     #[inline(always)]
     fn prefetch_count(&self) {}
@@ -42,26 +42,26 @@ pub(crate) trait Counted {
 
 /// Prefetches the reference counts of all items.
 #[inline(always)]
-pub(crate) fn prefetch_counts<T: Counted>(items: &[T]) {
+pub(crate) fn prefetch_counts<T: RefCounted>(items: &[T]) {
     items.iter().for_each(T::prefetch_count);
 }
 
-impl<T: ?Sized> Counted for triomphe::Arc<T> {
+impl<T: ?Sized> RefCounted for triomphe::Arc<T> {
     #[inline(always)]
     fn prefetch_count(&self) {
         prefetch_line(self.heap_ptr().cast());
     }
 }
 
-impl<T: ?Sized> Counted for std::sync::Arc<T> {
+impl<T: ?Sized> RefCounted for std::sync::Arc<T> {
     #[inline(always)]
     fn prefetch_count(&self) {
-        // The standard library keeps its two counts in front of the value.
+        // The standard library stores both reference counts before the value.
         prefetch_line(Self::as_ptr(self).cast::<u8>().wrapping_sub(2 * size_of::<usize>()));
     }
 }
 
-impl<T: Counted> Counted for Option<T> {
+impl<T: RefCounted> RefCounted for Option<T> {
     #[inline(always)]
     fn prefetch_count(&self) {
         if let Some(item) = self {
@@ -70,7 +70,7 @@ impl<T: Counted> Counted for Option<T> {
     }
 }
 
-impl Counted for Value {
+impl RefCounted for Value {
     #[inline(always)]
     fn prefetch_count(&self) {
         if let Value::String(text) = self {
@@ -79,8 +79,8 @@ impl Counted for Value {
     }
 }
 
-impl Counted for FloatList {}
-impl Counted for f64 {}
-impl Counted for i64 {}
-impl Counted for u64 {}
-impl Counted for [u64; 2] {}
+impl RefCounted for FloatList {}
+impl RefCounted for f64 {}
+impl RefCounted for i64 {}
+impl RefCounted for u64 {}
+impl RefCounted for [u64; 2] {}

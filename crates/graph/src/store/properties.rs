@@ -73,24 +73,24 @@ impl PropertyStore {
 
     /// Yields the properties of an entity in ascending order of their keys.
     #[inline]
-    pub(crate) fn of(&self, id: u64) -> impl Iterator<Item = (KeyId, Value)> + '_ {
+    pub(crate) fn iter(&self, id: u64) -> impl Iterator<Item = (KeyId, Value)> + '_ {
         self.borrowed(id).map(|(key, value)| (key, value.to_value()))
     }
 
-    /// Like [`Self::of`], without copying or unpacking the values.
+    /// Like [`Self::iter`], without copying or unpacking the values.
     #[inline]
     pub(crate) fn borrowed(&self, id: u64) -> impl Iterator<Item = (KeyId, ValueRef<'_>)> {
         let (page, slot) = locate(id);
-        let own = self.columns(page).iter().filter(move |column| column.has(slot));
-        own.map(move |column| (column.key, column.get(slot)))
+        let columns = self.columns(page).iter().filter(move |column| column.has(slot));
+        columns.map(move |column| (column.key, column.get(slot)))
     }
 
     pub(crate) fn list(&self, id: u64) -> PropertyList {
-        self.of(id).collect()
+        self.iter(id).collect()
     }
 
-    /// Returns those properties of an entity that have one of these keys.
-    pub(crate) fn list_of_keys(&self, id: u64, keys: &[KeyId]) -> PropertyList {
+    /// Returns an entity's properties for these keys.
+    pub(crate) fn select_keys(&self, id: u64, keys: &[KeyId]) -> PropertyList {
         let all = keys.iter().map(|key| (*key, self.get(id, *key).to_value()));
         all.filter(|(_, value)| !value.is_null()).collect()
     }
@@ -100,7 +100,7 @@ impl PropertyStore {
         self.pages.diff(&other.pages, out);
     }
 
-    /// Returns those `slots` of a page in which two versions may have different values for a key.
+    /// Returns the subset of `slots` whose values for a key may differ between two versions.
     pub(crate) fn changed_slots(&self, other: &Self, page: u64, key: KeyId, slots: u64) -> u64 {
         let versions = [self.columns(page), other.columns(page)];
         if std::ptr::eq(versions[0], versions[1]) {
@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wide_page_is_rarely_copied_when_keys_come_and_go() {
+    fn key_churn_rarely_copies_a_wide_page() {
         let (mut store, mut copies) = (PropertyStore::default(), 0);
         let keys = || (0..5_000).map(|number| KeyId(number * 7 % 5_000));
         for (is_added, key) in
@@ -227,7 +227,7 @@ mod tests {
                     0..3 => versions.push((store.clone(), model.clone())),
                     3..8 => {
                         store.remove(id, None);
-                        model.retain(|(own, _), _| *own != id);
+                        model.retain(|(existing, _), _| *existing != id);
                     }
                     8..40 => {
                         store.remove(id, Some(key));
@@ -242,7 +242,7 @@ mod tests {
             versions.push((store, model));
             for (store, model) in versions {
                 prop_assert_eq!(store.count(), model.len());
-                let all = (0..130).flat_map(|id| store.of(id).map(move |(key, _)| (id, key)));
+                let all = (0..130).flat_map(|id| store.iter(id).map(move |(key, _)| (id, key)));
                 let all = all.map(|(id, key)| ((id, key), format!("{:?}", store.get(id, key).to_value())));
                 prop_assert!(all.eq(model));
             }

@@ -3,7 +3,7 @@
 use triomphe::Arc;
 
 use super::pages::Pages;
-use super::prefetch::Counted;
+use super::prefetch::RefCounted;
 use super::record::IdPair;
 use super::slots::{SLOTS, clear, get_or_insert, item, locate, slots_of};
 use crate::{NodeId, RelationshipEnds, TypeId};
@@ -28,9 +28,9 @@ struct PackedRelationship {
     type_id: u16,
 }
 
-impl Counted for PackedRelationship {}
+impl RefCounted for PackedRelationship {}
 
-impl Counted for RelationshipPage {
+impl RefCounted for RelationshipPage {
     #[inline(always)]
     fn prefetch_count(&self) {
         self.records.prefetch_count();

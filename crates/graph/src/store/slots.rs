@@ -7,7 +7,7 @@
 use triomphe::Arc;
 
 use super::pages::make_slice_mut;
-use super::prefetch::Counted;
+use super::prefetch::RefCounted;
 
 /// The number of entities in a page, which is the number of bits in a mask.
 pub(crate) const SLOTS: usize = 64;
@@ -56,7 +56,7 @@ pub(crate) fn item<const N: usize, T>(all: &[T], present: u64, slot: usize) -> &
 
 /// Returns a slot's item for writing, inserting the default if it is vacant.
 #[inline]
-pub(crate) fn get_or_insert<const N: usize, T: Clone + Default + Counted>(
+pub(crate) fn get_or_insert<const N: usize, T: Clone + Default + RefCounted>(
     all: &mut Arc<[T]>,
     present: u64,
     slot: usize,
@@ -68,7 +68,7 @@ pub(crate) fn get_or_insert<const N: usize, T: Clone + Default + Counted>(
     &mut make_slice_mut(all)[at]
 }
 
-fn open_slot<const N: usize, T: Clone + Default + Counted>(all: &mut Arc<[T]>, present: u64, slot: usize) {
+fn open_slot<const N: usize, T: Clone + Default + RefCounted>(all: &mut Arc<[T]>, present: u64, slot: usize) {
     let len = present.count_ones() as usize;
     if len == all.len() {
         resize::<N, T>(all, present, N.min(2 * len));
@@ -79,7 +79,7 @@ fn open_slot<const N: usize, T: Clone + Default + Counted>(all: &mut Arc<[T]>, p
 }
 
 /// Drops the item of a slot that is present.
-pub(crate) fn clear<const N: usize, T: Clone + Default + Counted>(
+pub(crate) fn clear<const N: usize, T: Clone + Default + RefCounted>(
     all: &mut Arc<[T]>,
     present: u64,
     slot: usize,
@@ -94,7 +94,7 @@ pub(crate) fn clear<const N: usize, T: Clone + Default + Counted>(
     }
 }
 
-fn resize<const N: usize, T: Clone + Default + Counted>(all: &mut Arc<[T]>, present: u64, len: usize) {
+fn resize<const N: usize, T: Clone + Default + RefCounted>(all: &mut Arc<[T]>, present: u64, len: usize) {
     let mut resized: Arc<[T]> = (0..len).map(|_| T::default()).collect();
     let (old, new) = (make_slice_mut(all), make_slice_mut(&mut resized));
     for (rank, slot) in slots_of(present).enumerate() {

@@ -5,8 +5,8 @@
 
 use triomphe::Arc;
 
-use super::pages::own;
-use super::prefetch::{Counted, prefetch, prefetch_counts};
+use super::pages::make_mut;
+use super::prefetch::{RefCounted, prefetch, prefetch_counts};
 
 #[derive(Clone, Default)]
 pub(crate) struct SortedSet<T, const N: usize> {
@@ -21,7 +21,7 @@ enum Tree<T, const N: usize> {
     Inner(Arc<InnerNode<T, N>>),
 }
 
-impl<T, const N: usize> Counted for Tree<T, N> {
+impl<T, const N: usize> RefCounted for Tree<T, N> {
     #[inline(always)]
     fn prefetch_count(&self) {
         match self {
@@ -117,7 +117,7 @@ impl<T: Ord + Clone + Default, const N: usize> InnerNode<T, N> {
     /// Drops a child that is empty, and joins a leaf with its neighbor if both together are at most half full.
     fn compact_child(&mut self, at: usize) {
         let right = at.max(1);
-        let gone = if matches!(self.children.items[at], Tree::Empty) {
+        let removed = if matches!(self.children.items[at], Tree::Empty) {
             at
         } else if let [Tree::Leaf(lhs), Tree::Leaf(rhs)] = &mut self.children.items[right - 1..=right]
             && lhs.len + rhs.len <= N / 2
@@ -127,8 +127,8 @@ impl<T: Ord + Clone + Default, const N: usize> InnerNode<T, N> {
         } else {
             return;
         };
-        self.bounds.remove(gone);
-        self.children.remove(gone);
+        self.bounds.remove(removed);
+        self.children.remove(removed);
     }
 }
 
@@ -153,10 +153,10 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
             Tree::Leaf(row) => {
                 let at = insertion_point(row.all(), is_last, |other| *other < item);
                 assert!(row.all().get(at) != Some(&item), "an entry was added to an index twice");
-                own(row).insert_or_split(at, item, is_last).map(Self::leaf)
+                make_mut(row).insert_or_split(at, item, is_last).map(Self::leaf)
             }
             Tree::Inner(inner) => {
-                let InnerNode { bounds, children } = own(inner);
+                let InnerNode { bounds, children } = make_mut(inner);
                 let at = insertion_point(&bounds.all()[1..], is_last, |bound| *bound <= item);
                 let (bound, child) = children.items[at].insert(item, is_last && at + 1 == bounds.len)?;
                 let bounds = bounds.insert_or_split(at + 1, bound, is_last);
@@ -171,11 +171,11 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
             Tree::Empty => return false,
             Tree::Leaf(row) => {
                 let Ok(at) = row.all().binary_search(item) else { return false };
-                own(row).remove(at);
+                make_mut(row).remove(at);
                 row.len
             }
             Tree::Inner(inner) => {
-                let inner = own(inner);
+                let inner = make_mut(inner);
                 let at = count_before(&inner.bounds.all()[1..], |bound| bound <= item);
                 if !inner.children.items[at].remove(item) {
                     return false;
@@ -338,8 +338,8 @@ mod tests {
             }
             assert!(set.after(|item| *item < from).eq(model.range(from..)));
             let keys = [from, from + count, 0];
-            let firsts: Vec<_> = keys.iter().filter_map(|key| model.range(key..).next()).collect();
-            assert!(set.prefetch(&keys, |item, key| item < key).all(|item| firsts.contains(&item)));
+            let expected: Vec<_> = keys.iter().filter_map(|key| model.range(key..).next()).collect();
+            assert!(set.prefetch(&keys, |item, key| item < key).all(|item| expected.contains(&item)));
             assert!(old.after(|_| false).eq(&old_model));
         }
         assert!(model.iter().all(|item| set.remove(item)) && matches!(set.root, Tree::Empty));

@@ -89,9 +89,9 @@ mod tests {
 
     #[test]
     fn a_column_returns_every_list_as_it_was_stored() {
-        let lasts = [1.5, -0.0, f64::INFINITY, 0.1, 1e300, 1e-300, f64::NAN].map(Value::Float);
+        let last_values = [1.5, -0.0, f64::INFINITY, 0.1, 1e300, 1e-300, f64::NAN].map(Value::Float);
         let list = |last| Value::from([vec![Value::Float(0.25); 31], vec![last]].concat());
-        let lists: Vec<_> = lasts.into_iter().chain([Value::Integer(1)]).map(list).collect();
+        let lists: Vec<_> = last_values.into_iter().chain([Value::Integer(1)]).map(list).collect();
         let mut column = PropertyColumn::new(KeyId(0), 0, lists[0].clone());
         for (slot, list) in lists.iter().enumerate() {
             column.set(slot, list.clone());
@@ -99,7 +99,7 @@ mod tests {
                 (0..3, ValueRef::FloatList(FloatList::Single(_)))
                 | (3..7, ValueRef::FloatList(FloatList::Double(_)))
                 | (7, ValueRef::Other(_)) => {}
-                wrong => panic!("{wrong:?}"),
+                other => panic!("{other:?}"),
             }
             let read: Vec<_> = (0..=slot).map(|slot| column.get(slot).to_value()).collect();
             assert_eq!(format!("{read:?}"), format!("{:?}", &lists[..=slot]));

@@ -36,28 +36,33 @@ struct Table {
     /// Partial hashes of each set's recently seen strings.
     seen: Vec<[u16; 16]>,
     /// For each set, the strings that have repeated. The newest comes first.
-    kept: Vec<[Option<Arc<str>>; WAYS]>,
-    /// Parts of the hashes of the strings in `kept`.
+    interned: Vec<[Option<Arc<str>>; WAYS]>,
+    /// Parts of the hashes of the strings in `interned`.
     tags: Vec<[u16; WAYS]>,
 }
 
 impl Table {
     fn new() -> Self {
-        Table { seen: vec![[0; 16]; SETS], kept: vec![Default::default(); SETS], tags: vec![[0; WAYS]; SETS] }
+        Table {
+            seen: vec![[0; 16]; SETS],
+            interned: vec![Default::default(); SETS],
+            tags: vec![[0; WAYS]; SETS],
+        }
     }
 
     fn shared(&mut self, text: &Arc<str>) -> Arc<str> {
         let hash = FxBuildHasher.hash_one(text);
         let (set, tag) = (hash as usize % SETS, (hash >> 16) as u16);
-        let (seen, kept, tags) = (&mut self.seen[set], &mut self.kept[set], &mut self.tags[set]);
-        let mut candidates = (0..WAYS).filter(|way| tags[*way] == tag).filter_map(|way| kept[way].as_ref());
-        if let Some(same) = candidates.find(|candidate| *candidate == text) {
-            return Arc::clone(same);
+        let (seen, interned, tags) = (&mut self.seen[set], &mut self.interned[set], &mut self.tags[set]);
+        let mut candidates =
+            (0..WAYS).filter(|way| tags[*way] == tag).filter_map(|way| interned[way].as_ref());
+        if let Some(existing) = candidates.find(|candidate| *candidate == text) {
+            return Arc::clone(existing);
         }
         if seen.contains(&tag) {
-            kept.rotate_right(1);
+            interned.rotate_right(1);
             tags.rotate_right(1);
-            (kept[0], tags[0]) = (Some(Arc::clone(text)), tag);
+            (interned[0], tags[0]) = (Some(Arc::clone(text)), tag);
         } else {
             seen.copy_within(..15, 1);
             seen[0] = tag;
@@ -73,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strings_that_repeat_are_shared_among_many_that_do_not() {
+    fn repeated_strings_are_interned_among_unique_ones() {
         let (mut table, mut cities) = (Table::new(), Vec::new());
         for number in 0..200_000 {
             let [city, name] = [format!("city {}", number % 1_000), format!("name {number}")].map(Arc::from);

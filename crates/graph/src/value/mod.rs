@@ -82,7 +82,7 @@ impl Map {
         let compare = |a: &str, b: &str| a.bytes().next().cmp(&b.bytes().next()).then_with(|| a.cmp(b));
         entries.sort_unstable_by(|(a, _), (b, _)| compare(a, b));
         match entries.windows(2).find(|pair| compare(&pair[0].0, &pair[1].0).is_eq()) {
-            Some(twice) => Err(Arc::clone(&twice[0].0)),
+            Some(duplicate) => Err(Arc::clone(&duplicate[0].0)),
             None => Ok(Self { entries }),
         }
     }
@@ -102,7 +102,7 @@ impl Map {
     pub fn get(&self, key: &str) -> Option<&Value> {
         if self.entries.len() <= 8 {
             // Most keys differ in their length, so this search compares few of them.
-            return self.entries.iter().find(|(own, _)| **own == *key).map(|(_, value)| value);
+            return self.entries.iter().find(|(existing, _)| **existing == *key).map(|(_, value)| value);
         }
         let i = self.entries.binary_search_by(|(k, _)| k.as_ref().cmp(key)).ok()?;
         Some(&self.entries[i].1)

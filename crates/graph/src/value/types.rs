@@ -29,7 +29,7 @@ enum TypeKind {
     /// An unparameterized type, spelled as by `valueType()`.
     Simple(&'static str),
     List(ValueType),
-    /// `VECTOR<INTEGER8>(3)`. The type of the coordinates, the dimension, or both can be left out.
+    /// `VECTOR<INTEGER8>(3)`. The type of the coordinates, the dimension, or both can be omitted.
     Vector(Option<CoordinateType>, Option<usize>),
 }
 
@@ -100,7 +100,7 @@ impl Alternative {
                 TypeKind::List(ValueType::parse(list.strip_prefix("LIST<")?.strip_suffix('>')?)?)
             }
             vector if let Some(rest) = vector.strip_prefix("VECTOR") => vector_kind(rest)?,
-            simple => TypeKind::Simple(SIMPLE.iter().find(|known| **known == simple)?),
+            simple => TypeKind::Simple(SIMPLE.iter().find(|candidate| **candidate == simple)?),
         };
         Some(Alternative { kind, nullable })
     }
@@ -115,8 +115,8 @@ impl Alternative {
             TypeKind::PropertyValue => is_storable(value),
             TypeKind::Simple(name) => simple_type(value) == Some(*name),
             TypeKind::Vector(coordinate_type, dimension) => matches!(value, Value::Vector(vector)
-                if coordinate_type.is_none_or(|wanted| wanted == vector.coordinate_type())
-                    && dimension.is_none_or(|wanted| wanted == vector.dimension())),
+                if coordinate_type.is_none_or(|expected| expected == vector.coordinate_type())
+                    && dimension.is_none_or(|expected| expected == vector.dimension())),
             TypeKind::List(element) => {
                 matches!(value, Value::List(items) if items.iter().all(|item| element.includes(item)))
             }
@@ -150,10 +150,10 @@ fn is_storable(value: &Value) -> bool {
         Value::List(items) => {
             // One list may contain both integers and floats.
             let is_number = |value: &Value| matches!(value, Value::Integer(_) | Value::Float(_));
-            let same =
+            let is_uniform =
                 |a: &Value, b: &Value| simple_type(a) == simple_type(b) || (is_number(a) && is_number(b));
             let is_element = |item: &Value| simple_type(item).is_some_and(|name| name != "VECTOR");
-            items.iter().all(|item| is_element(item) && is_storable(item) && same(&items[0], item))
+            items.iter().all(|item| is_element(item) && is_storable(item) && is_uniform(&items[0], item))
         }
         _ => true,
     }

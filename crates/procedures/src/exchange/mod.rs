@@ -20,12 +20,12 @@ macro_rules! with_progress {
 }
 use with_progress;
 
-/// What an export or import has done so far.
+/// Export or import progress.
 struct Progress {
     file: Value,
     source: String,
     format: &'static str,
-    began: Instant,
+    started: Instant,
     nodes: i64,
     relationships: i64,
     properties: i64,
@@ -41,7 +41,7 @@ impl Progress {
             file: Value::Null,
             source,
             format,
-            began: Instant::now(),
+            started: Instant::now(),
             nodes: 0,
             relationships: 0,
             properties: 0,
@@ -68,7 +68,7 @@ impl Progress {
 
     /// Returns the columns from `source` to `batchSize`.
     fn counts(&self) -> impl Iterator<Item = Value> {
-        let time_ms = self.began.elapsed().as_millis() as i64;
+        let time_ms = self.started.elapsed().as_millis() as i64;
         let numbers = [self.nodes, self.relationships, self.properties, time_ms, self.rows, self.batch_size];
         [self.source.as_str().into(), self.format.into()].into_iter().chain(numbers.map(Value::Integer))
     }

@@ -1,7 +1,7 @@
 //! APOC path procedures. `options.rs` reads their configuration, `traversal.rs` finds all paths that it
-//! allows, and `cheapest.rs` the one with the lowest weight.
+//! allows, and `dijkstra.rs` the one with the lowest weight.
 
-mod cheapest;
+mod dijkstra;
 mod options;
 pub mod page_rank;
 mod traversal;
@@ -14,9 +14,9 @@ use samyama_exec::{ExecError, Read, Side};
 use samyama_graph::{Direction, Map, NodeId, Value};
 
 use self::options::{TraversalOptions, Uniqueness};
-use self::traversal::{Returned, Traversal};
+use self::traversal::{ResultKind, Traversal};
 use crate::entities::nodes_in;
-use crate::native::{Native, Opened, failed, rows};
+use crate::native::{Native, OpenResult, failed, rows};
 
 pub const PROCEDURES: &[Native] = &[
     Native {
@@ -28,17 +28,17 @@ pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "apoc.path.expandConfig(startNode :: ANY, config :: MAP) :: (path :: PATH)",
         description: "Expand paths as specified by `config`. The two RECENT `uniqueness` modes are not supported.",
-        ..Native::read(|a, context| Ok(Box::new(traversal(&a[0], &a[1], Returned::Paths, context)?)))
+        ..Native::read(|a, context| Ok(Box::new(traversal(&a[0], &a[1], ResultKind::Paths, context)?)))
     },
     Native {
         signature: "apoc.path.spanningTree(startNode :: ANY, config :: MAP) :: (path :: PATH)",
         description: "One path to each reachable node; `config` as for apoc.path.expandConfig.",
-        ..Native::read(|a, context| Ok(Box::new(each_node_once(a, Returned::Paths, context)?)))
+        ..Native::read(|a, context| Ok(Box::new(each_node_once(a, ResultKind::Paths, context)?)))
     },
     Native {
         signature: "apoc.path.subgraphNodes(startNode :: ANY, config :: MAP) :: (node :: NODE)",
         description: "All reachable nodes, nearest first.",
-        ..Native::read(|a, context| Ok(Box::new(each_node_once(a, Returned::Ends, context)?)))
+        ..Native::read(|a, context| Ok(Box::new(each_node_once(a, ResultKind::Ends, context)?)))
     },
     Native {
         signature: "apoc.path.subgraphAll(startNode :: ANY, config :: MAP) :: (nodes :: LIST<NODE>, \
@@ -52,20 +52,20 @@ pub const PROCEDURES: &[Native] = &[
             :: (path :: PATH, weight :: FLOAT)",
         description: "The path with the lowest total weight. Negative or missing weights and requests for multiple \
              paths are rejected.",
-        ..Native::read(cheapest::dijkstra)
+        ..Native::read(dijkstra::dijkstra)
     },
 ];
 
-fn expand(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn expand(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let keys = ["relationshipFilter", "labelFilter", "minLevel", "maxLevel"].map(Arc::from);
     let config = Map::from_pairs(keys.into_iter().zip(arguments[1..].iter().cloned())).into();
-    Ok(Box::new(traversal(&arguments[0], &config, Returned::Paths, context)?))
+    Ok(Box::new(traversal(&arguments[0], &config, ResultKind::Paths, context)?))
 }
 
 fn traversal(
     start: &Value,
     config: &Value,
-    returned: Returned,
+    returned: ResultKind,
     context: &dyn ProcedureContext,
 ) -> Result<Traversal, ExecError> {
     Ok(Traversal::new(&nodes_in(start, context)?, TraversalOptions::read(config, context)?, returned))
@@ -73,7 +73,7 @@ fn traversal(
 
 fn each_node_once(
     arguments: &[Value],
-    returned: Returned,
+    returned: ResultKind,
     context: &dyn ProcedureContext,
 ) -> Result<Traversal, ExecError> {
     let mut traversal = traversal(&arguments[0], &arguments[1], returned, context)?;
@@ -86,8 +86,8 @@ fn each_node_once(
 }
 
 /// Returns the reachable nodes, and every relationship between two of them.
-fn subgraph(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let (mut traversal, mut nodes) = (each_node_once(arguments, Returned::Ends, context)?, Vec::new());
+fn subgraph(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
+    let (mut traversal, mut nodes) = (each_node_once(arguments, ResultKind::Ends, context)?, Vec::new());
     while let Some(node) = traversal.next_end(context)? {
         nodes.push(node);
     }

@@ -110,7 +110,7 @@ const UNIQUENESSES: [(&str, Uniqueness); 7] = [
 ];
 
 /// Whether to return a path and whether to extend it.
-pub struct PathVerdict {
+pub struct Evaluation {
     pub is_result: bool,
     pub has_more: bool,
 }
@@ -233,7 +233,7 @@ impl TraversalOptions {
     }
 
     /// Evaluates a path with `depth` relationships that ends at `node`.
-    pub fn evaluate(&self, graph: &Graph, node: NodeId, depth: usize) -> PathVerdict {
+    pub fn evaluate(&self, graph: &Graph, node: NodeId, depth: usize) -> Evaluation {
         let (is_free, is_short) = (depth == 0 && !self.filters_start, depth < self.depth_min);
         let by_labels = self.evaluate_labels(graph, node, depth);
         let is_named_end = self.ends.contains(&node) || self.terminators.contains(&node);
@@ -241,17 +241,17 @@ impl TraversalOptions {
         let is_entered = is_free || (is_allowed && !self.denied.contains(&node));
         let is_end = (self.ends.is_empty() && self.terminators.is_empty()) || (is_named_end && !is_free);
         let is_terminator = !is_free && !is_short && self.terminators.contains(&node);
-        PathVerdict {
+        Evaluation {
             is_result: by_labels.is_result && is_entered && is_end && !is_short,
             has_more: by_labels.has_more && is_entered && !is_terminator && depth < self.depth_max,
         }
     }
 
-    fn evaluate_labels(&self, graph: &Graph, node: NodeId, depth: usize) -> PathVerdict {
+    fn evaluate_labels(&self, graph: &Graph, node: NodeId, depth: usize) -> Evaluation {
         let are_ends_named =
             self.labels.iter().any(|filter| !filter.ends.is_empty() || !filter.terminators.is_empty());
         if depth == 0 && !(self.filters_start && self.begins_at_start) {
-            return PathVerdict { is_result: !are_ends_named, has_more: true };
+            return Evaluation { is_result: !are_ends_named, has_more: true };
         }
         let filter = &self.labels[(depth - usize::from(!self.begins_at_start)) % self.labels.len()];
         let has_label = |name: &String| {
@@ -268,6 +268,6 @@ impl TraversalOptions {
             let is_entered = filter.allowed.is_empty() || has(&filter.allowed);
             (is_entered && !are_ends_named, is_entered)
         };
-        PathVerdict { is_result, has_more }
+        Evaluation { is_result, has_more }
     }
 }

@@ -9,7 +9,7 @@ use samyama_graph::{NodeId, Value};
 
 use super::options::RelationshipFilter;
 use crate::entities::nodes_in;
-use crate::native::{Native, Opened, failed, rows};
+use crate::native::{Native, OpenResult, failed, rows};
 use crate::option_map::OptionMap;
 
 pub const PROCEDURES: &[Native] = &[Native {
@@ -21,7 +21,7 @@ pub const PROCEDURES: &[Native] = &[Native {
     ..Native::read(page_rank)
 }];
 
-fn page_rank(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn page_rank(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let mut options = OptionMap::new(&arguments[1], context);
     let filter = RelationshipFilter::parse(options.string("relationshipFilter")?.as_deref().unwrap_or(">"));
     let (weight_key, rounds) =
@@ -71,8 +71,8 @@ fn weighted_edges(
         let weight = graph
             .property_key(name)
             .and_then(|key| graph.relationship_property(step.relationship, key).as_f64());
-        let wrong = || failed(context, &format!("each relationship needs a `{name}` from 0 to 1e150"));
-        let weight = weight.filter(|weight| (0.0..=1e150).contains(weight)).ok_or_else(wrong)?;
+        let invalid = || failed(context, &format!("each relationship needs a `{name}` from 0 to 1e150"));
+        let weight = weight.filter(|weight| (0.0..=1e150).contains(weight)).ok_or_else(invalid)?;
         edges.extend((weight > 0.0).then_some((step.node, weight)));
     }
     Ok(edges)

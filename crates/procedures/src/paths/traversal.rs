@@ -11,9 +11,9 @@ use samyama_graph::{NodeId, Path, PathStep, Value};
 
 use super::options::{TraversalOptions, Uniqueness};
 
-/// What the rows contain.
+/// The kind of value that a traversal yields.
 #[derive(Clone, Copy)]
-pub enum Returned {
+pub enum ResultKind {
     Paths,
     Ends,
 }
@@ -28,7 +28,7 @@ struct Branch {
 
 pub struct Traversal {
     pub options: TraversalOptions,
-    returned: Returned,
+    returned: ResultKind,
     branches: Vec<Branch>,
     /// The positions of the branches that are not visited yet.
     waiting: VecDeque<usize>,
@@ -38,7 +38,7 @@ pub struct Traversal {
 }
 
 impl Traversal {
-    pub fn new(starts: &[NodeId], options: TraversalOptions, returned: Returned) -> Self {
+    pub fn new(starts: &[NodeId], options: TraversalOptions, returned: ResultKind) -> Self {
         let (branches, waiting, visited) = Default::default();
         let mut traversal = Self { options, returned, branches, waiting, visited, results: 0 };
         traversal.add(starts.iter().map(|node| Branch { node: *node, before: None, depth: 0 }).collect());
@@ -96,9 +96,9 @@ impl Traversal {
             if self.claim(&branch).is_some_and(|claim| !self.visited.insert(claim)) {
                 continue;
             }
-            let verdict =
+            let evaluation =
                 self.options.evaluate(context.graph_for(Read::Node(branch.node)), branch.node, branch.depth);
-            if verdict.has_more {
+            if evaluation.has_more {
                 let mut longer = Vec::new();
                 for step in self.options.relationships_at(branch.depth).steps(branch.node, context)? {
                     context.step()?;
@@ -107,7 +107,7 @@ impl Traversal {
                 }
                 self.add(longer);
             }
-            if verdict.is_result {
+            if evaluation.is_result {
                 self.results += 1;
                 return Ok(Some(branch));
             }
@@ -129,8 +129,8 @@ impl Traversal {
 impl RowCursor for Traversal {
     fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
         let value = match (self.next_result(context)?, self.returned) {
-            (Some(branch), Returned::Paths) => self.path(branch),
-            (Some(branch), Returned::Ends) => Value::Node(branch.node),
+            (Some(branch), ResultKind::Paths) => self.path(branch),
+            (Some(branch), ResultKind::Ends) => Value::Node(branch.node),
             (None, _) if self.results == 0 && std::mem::take(&mut self.options.is_optional) => Value::Null,
             (None, _) => return Ok(None),
         };

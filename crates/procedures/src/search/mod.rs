@@ -13,7 +13,7 @@ use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Lookup, Read};
 use samyama_graph::{EntityKind, Graph, IndexDefinition, IndexKind, NodeId, RelationshipId, Value};
 
-use crate::native::{Opened, rows};
+use crate::native::{OpenResult, rows};
 
 /// Entity ids with their scores, the best score first. Equal scores are ordered by id.
 type Ranked = Vec<(u64, f64)>;
@@ -36,21 +36,21 @@ fn find<'g>(
     graph: &'g Graph,
     name: &Value,
     nodes: bool,
-    wanted: fn(&IndexKind) -> bool,
-    what: &str,
+    is_kind: fn(&IndexKind) -> bool,
+    kind: &str,
 ) -> Result<&'g IndexDefinition, ExecError> {
     let Value::String(name) = name else {
-        let got = name.type_name();
+        let actual = name.type_name();
         return Err(ExecError::type_error(
             "InvalidArgumentType",
-            format!("The name of an index must be a String, got {got}"),
+            format!("The name of an index must be a String, got {actual}"),
         ));
     };
     let is_node = |index: &IndexDefinition| matches!(index.entity, EntityKind::Node(_));
     let entities = if nodes { "nodes" } else { "relationships" };
     match graph.index_named(name) {
-        None => Err(failed(format!("There is no such {what} index: {name}"))),
-        Some(index) if !wanted(&index.kind) => Err(failed(format!("`{name}` is not a {what} index"))),
+        None => Err(failed(format!("There is no such {kind} index: {name}"))),
+        Some(index) if !is_kind(&index.kind) => Err(failed(format!("`{name}` is not a {kind} index"))),
         Some(index) if is_node(index) != nodes => {
             Err(failed(format!("`{name}` is not an index on {entities}")))
         }
@@ -58,16 +58,16 @@ fn find<'g>(
     }
 }
 
-/// Returns the graph for reading every entity that the index covers, and the properties `more_keys` of these entities.
+/// Returns the graph for reading every entity that the index covers, and the properties `extra_keys` of these entities.
 fn graph_for_index<'c>(
     index: &IndexDefinition,
-    more_keys: &[Arc<str>],
+    extra_keys: &[Arc<str>],
     context: &'c dyn ProcedureContext,
 ) -> Result<Cow<'c, Graph>, ExecError> {
     let graph = context.graph_for(Read::Index(Arc::clone(&index.name)));
     for entity in index.entities() {
-        for key in index.keys.iter().map(|key| graph.property_key_name(*key)).chain(more_keys) {
-            let lookup = Lookup::of_key(Arc::clone(key));
+        for key in index.keys.iter().map(|key| graph.property_key_name(*key)).chain(extra_keys) {
+            let lookup = Lookup::for_key(Arc::clone(key));
             context.graph_for(match entity {
                 EntityKind::Node(label) => {
                     Read::NodesMatching(Some(Arc::clone(graph.label_name(label))), lookup)
@@ -82,7 +82,7 @@ fn graph_for_index<'c>(
     context.graph_with_index(index.id)
 }
 
-fn ranked_rows(found: Ranked, nodes: bool) -> Opened {
+fn ranked_rows(found: Ranked, nodes: bool) -> OpenResult {
     rows(found.into_iter().map(|(id, score)| ranked_row(id, score, nodes)).collect())
 }
 

@@ -10,7 +10,7 @@ use samyama_graph::{IndexKind, Value};
 
 use super::vector_options::Options;
 use super::{failed, find, graph_for_index, invalid, ranked_rows};
-use crate::native::{Native, Opened, rows};
+use crate::native::{Native, OpenResult, rows};
 
 pub const PROCEDURES: &[Native] = &[
     Native {
@@ -43,7 +43,7 @@ const AWAIT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Returns the rows of `db.index.vector.queryNodes(index, k, vector, options)`, or of
 /// `queryRelationships` if `nodes` is false.
-fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext) -> Opened {
+fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext) -> OpenResult {
     let [name, count, query, options] = arguments else {
         return Err(ExecError::internal("a vector query has four arguments"));
     };
@@ -55,10 +55,10 @@ fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext)
     };
     let query = &vector_of(query)?;
     let length = query.numbers().len();
-    if let IndexKind::Vector { dimensions: Some(wanted), .. } = index.kind
-        && wanted as usize != length
+    if let IndexKind::Vector { dimensions: Some(expected), .. } = index.kind
+        && expected as usize != length
     {
-        return Err(invalid(format!("the index has {wanted} dimensions, but the vector has {length}")));
+        return Err(invalid(format!("the index has {expected} dimensions, but the vector has {length}")));
     }
     if matches!(index.kind, IndexKind::Vector { similarity: Similarity::Cosine, .. })
         && query.numbers().iter().all(|number| *number == 0.0)
@@ -91,7 +91,7 @@ pub(crate) fn vector_of(value: &Value) -> Result<Vector, ExecError> {
 }
 
 /// `db.awaitIndex(name, seconds)` and `db.awaitIndexes(seconds)`.
-fn await_indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn await_indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let (name, seconds) = match arguments {
         [Value::String(name), Value::Integer(seconds)] => (Some(name), *seconds),
         [Value::Integer(seconds)] => (None, *seconds),

@@ -37,7 +37,9 @@ impl Options {
                 ("candidates", Value::Integer(count @ 1..)) => options.candidates = Some(*count as usize),
                 ("among", Value::List(entities)) => options.among = Some(ids(entities, nodes)?),
                 ("filter", Value::Map(filter)) => {
-                    filter.iter().try_for_each(|(key, wanted)| options.add_conditions(key, wanted, graph))?;
+                    filter
+                        .iter()
+                        .try_for_each(|(key, expected)| options.add_conditions(key, expected, graph))?;
                 }
                 _ => {
                     return Err(invalid(format!(
@@ -50,11 +52,11 @@ impl Options {
         Ok(options)
     }
 
-    fn add_conditions(&mut self, name: &Arc<str>, wanted: &Value, graph: &Graph) -> Result<(), ExecError> {
+    fn add_conditions(&mut self, name: &Arc<str>, expected: &Value, graph: &Graph) -> Result<(), ExecError> {
         self.filtered_keys.push(Arc::clone(name));
         let key = graph.property_key(name);
-        let Value::Map(comparisons) = wanted else {
-            self.conditions.push((key, is_equal, wanted.clone()));
+        let Value::Map(comparisons) = expected else {
+            self.conditions.push((key, is_equal, expected.clone()));
             return Ok(());
         };
         for (operator, operand) in comparisons.iter() {
@@ -92,9 +94,9 @@ fn test(operator: &str, operand: &Value) -> Result<Test, ExecError> {
             |a, b| matches!(b, Value::List(items) if items.iter().any(|b| is_equal(a, b)))
         }
         _ => {
-            let known = "eq, ne, lt, lte, gt, gte, in with a List, and isNull with a Boolean";
+            let supported = "eq, ne, lt, lte, gt, gte, in with a List, and isNull with a Boolean";
             return Err(invalid(format!(
-                "invalid filter operator or operand for `{operator}`: expected {known}"
+                "invalid filter operator or operand for `{operator}`: expected {supported}"
             )));
         }
     })
@@ -106,8 +108,8 @@ fn ids(entities: &[Value], nodes: bool) -> Result<Vec<u64>, ExecError> {
         Value::Node(id) if nodes => Ok(id.0),
         Value::Relationship(id) if !nodes => Ok(id.0),
         other => {
-            let wanted = if nodes { "nodes" } else { "relationships" };
-            Err(invalid(format!("`among` must be a list of {wanted}, but contains {}", other.type_name())))
+            let expected = if nodes { "nodes" } else { "relationships" };
+            Err(invalid(format!("`among` must be a list of {expected}, but contains {}", other.type_name())))
         }
     };
     let mut ids =

@@ -110,7 +110,7 @@ impl SystemNode {
                 .into_iter()
                 .find(|mode| mode.name() == &*self.text("txLogEnrichment"))
                 .unwrap_or_default(),
-            default_isolation: IsolationLevel::named(&self.text("defaultIsolation")).unwrap_or_default(),
+            default_isolation: IsolationLevel::from_name(&self.text("defaultIsolation")).unwrap_or_default(),
             created_ms: self.get("createdMillis", number).unwrap_or(0),
             has_topology: self.properties.contains_key("primariesCount"),
             desired: DesiredGroup {
@@ -162,7 +162,7 @@ impl SystemCatalog {
         }
         catalog.has_administrator = catalog.users.iter().any(|(name, user)| {
             let roles = user.roles.iter().cloned().chain([PUBLIC.into()]).collect();
-            catalog.rights_of_roles(name, roles, SYSTEM).allow(&Action::CreateUser.into())
+            catalog.rights_of_roles(name, roles, SYSTEM).allows(&Action::CreateUser.into())
         });
         catalog
     }

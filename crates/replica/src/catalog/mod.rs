@@ -178,7 +178,7 @@ impl SystemCatalog {
     /// Returns whether any active user is allowed all of these DBMS actions.
     pub fn allows_any_user(&self, actions: &[Action]) -> bool {
         let mut all = self.users.keys().filter_map(|name| self.rights(name, None, SYSTEM));
-        all.any(|rights| actions.iter().all(|action| rights.allow(&(*action).into())))
+        all.any(|rights| actions.iter().all(|action| rights.allows(&(*action).into())))
     }
 }
 

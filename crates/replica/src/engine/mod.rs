@@ -284,7 +284,7 @@ pub fn run_write(
         read_set_entries_max: context.read_set_entries_max,
         ids: &mut ids,
     };
-    draft.act_for(statement.security.rights.as_ref());
+    draft.set_actor(statement.security.rights.as_ref());
     let result = panics::contained(|| {
         failpoints::hit(if matches!(run_on, RunOn::Pool) {
             Failpoint::WriteOnPool
@@ -293,12 +293,12 @@ pub fn run_write(
         });
         failpoints::hit(Failpoint::StackOverflow);
         let run = || statement.metered(|| execute_write(host, statement, draft, run_on, concurrency));
-        let skipped = || Err(Failed { error: ExecError::budget_spent(), dirty: false });
+        let skipped = || Err(Failed { error: ExecError::budget_exceeded(), dirty: false });
         let result = statement.run_unless_slow(run_on, WRITER_BUDGET, run).unwrap_or_else(skipped)?;
         check(true).map(|()| result)
     });
     // Always reset, because the next statement on this draft may belong to another user.
-    draft.act_for(None);
+    draft.set_actor(None);
     match result.unwrap_or_else(|id| Err(Failed { error: panic_error(id), dirty: true })) {
         Ok(result) => {
             Ok(WriteResult { ids: Some(ids), effects_bytes: effects_bytes(&result.effects), ..result })
@@ -345,7 +345,7 @@ fn execute_write(
                     if bytes > statement.memory_bytes_max {
                         return Err(Failed { error: too_many_rows(statement.memory_bytes_max), dirty: true });
                     }
-                    execution.keep(&batch).map_err(|error| Failed { error, dirty: true })?;
+                    execution.reserve_retained(&batch).map_err(|error| Failed { error, dirty: true })?;
                     result.rows.push(batch);
                 }
                 Ok(None) => break,
@@ -404,11 +404,13 @@ pub fn run_read(
     statement.security.check_current()?;
     let result = panics::contained(|| {
         failpoints::hit(if matches!(run_on, RunOn::Pool) { Failpoint::ReadOnPool } else { Failpoint::Read });
-        let run =
-            || statement.metered(|| execute_read(statement, &statement.security.sees(view), run_on, sink));
+        let run = || {
+            statement
+                .metered(|| execute_read(statement, &statement.security.visible_view(view), run_on, sink))
+        };
         statement
             .run_unless_slow(run_on, INLINE_READ_BUDGET / 2, run)
-            .unwrap_or_else(|| Err(ExecError::budget_spent()))
+            .unwrap_or_else(|| Err(ExecError::budget_exceeded()))
     });
     result.unwrap_or_else(|id| Err(panic_error(id)))
 }
@@ -440,8 +442,8 @@ fn execute_read(
     Ok(ReadDone { profile: execution.finish().profile })
 }
 
-pub fn is_budget_spent(error: &ExecError) -> bool {
-    error.kind == ErrorKind::BudgetSpent
+pub fn is_budget_exceeded(error: &ExecError) -> bool {
+    error.kind == ErrorKind::BudgetExceeded
 }
 
 /// Returns true if the value contains a node or relationship at any depth.
@@ -457,7 +459,7 @@ pub fn has_entities(value: &Value) -> bool {
 /// # Errors
 /// The graph is a placeholder for one that is still loading.
 pub fn require_loaded(graph: &Graph) -> Result<(), ExecError> {
-    if !graph.is_outline() {
+    if !graph.is_schema_only() {
         return Ok(());
     }
     let reason = "This node is loading a snapshot of the database. Try again, or use another node.";

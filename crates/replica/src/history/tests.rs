@@ -12,7 +12,7 @@ use crate::entry::{Entry, EntryBuilder, EntryRecords, WriterEpoch};
 fn build_history(count: u64, bytes_max: usize) -> History {
     let (mut history, mut draft) = (History::default(), Draft::default());
     history.set_bytes_max(bytes_max);
-    draft.keep_undo_log(usize::MAX, samyama_graph::encode_effect);
+    draft.enable_undo_log(usize::MAX, samyama_graph::encode_effect);
     for number in 1..=count {
         let effects = [Effect::CreateNode { id: NodeId(number), labels: Vec::new(), properties: Vec::new() }];
         draft.apply(&effects[0]).expect("the id is new");

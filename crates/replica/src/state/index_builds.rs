@@ -63,7 +63,7 @@ impl ReplicaState {
 }
 
 fn run_round(build: &SchemaBuild, view: View, replica: &Weak<ReplicaState>) {
-    if !build.is_close_to(&view) {
+    if !build.is_caught_up(&view) {
         match build.run_round(&view, &|| build.is_scheduled() && replica.strong_count() > 0) {
             Ok(BuildRound::Done) => {}
             Ok(BuildRound::Busy | BuildRound::Interrupted) => return,
@@ -75,10 +75,10 @@ fn run_round(build: &SchemaBuild, view: View, replica: &Weak<ReplicaState>) {
     // In this order, because the upcoming view disappears once it is published.
     let upcoming = replica.upcoming.lock().upgrade();
     let newest = replica.published();
-    if !build.is_close_to(&newest.view) {
+    if !build.is_caught_up(&newest.view) {
         return;
     }
-    if upcoming.is_none_or(|upcoming| build.is_close_to(&upcoming)) {
+    if upcoming.is_none_or(|upcoming| build.is_caught_up(&upcoming)) {
         build.set_ready(&newest.view);
     } else {
         replica.host.pause(BUILD_POLL_INTERVAL);

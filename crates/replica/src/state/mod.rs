@@ -57,7 +57,7 @@ impl Published {
     /// Returns the index to wait for before reading at `requested`. While a snapshot is loading there is no
     /// readable graph, so the result is past the current index.
     pub fn readable_index(&self, requested: LogIndex) -> LogIndex {
-        if self.view.is_outline() { requested.max(self.index + 1) } else { requested }
+        if self.view.is_schema_only() { requested.max(self.index + 1) } else { requested }
     }
 
     pub fn position(&self) -> ReadPosition {

@@ -93,7 +93,7 @@ impl VectorFiles {
 
     /// Removes the files of indexes that were dropped. While the log is replayed, later indexes do not exist yet and keep theirs.
     pub(super) fn remove_dropped(&self, view: &View) {
-        if view.is_outline()
+        if view.is_schema_only()
             || self.cleaned_for.lock().replace(view.schema_fingerprint()) == Some(view.schema_fingerprint())
         {
             return;

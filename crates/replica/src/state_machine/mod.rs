@@ -472,7 +472,7 @@ impl StateMachine for Machine {
         self.drop_parts();
         self.replica.clear_prepared();
         self.replica.history.lock().shrink_to(0);
-        self.state.view = self.state.view.outline();
+        self.state.view = self.state.view.schema_only();
         self.publish();
     }
 

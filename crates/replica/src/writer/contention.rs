@@ -55,7 +55,7 @@ impl Contention {
             let Some(validator) = Validator::new(locked, &transaction.before, &transaction.draft) else {
                 continue;
             };
-            let changes = GraphChange::of(&transaction.effects).take(SMALL_EFFECTS_MAX);
+            let changes = GraphChange::from_effects(&transaction.effects).take(SMALL_EFFECTS_MAX);
             let updated: Vec<_> = changes.filter_map(|change| Some(validator.test(change)?.read)).collect();
             for read in reads {
                 if updated.contains(&read.kind) {

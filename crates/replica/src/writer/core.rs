@@ -280,7 +280,7 @@ impl Core {
                 if failed.dirty {
                     open.head.rollback(mark);
                 }
-                if engine::is_budget_spent(&failed.error) {
+                if engine::is_budget_exceeded(&failed.error) {
                     job.attempts.is_long = true;
                     return self.write(job, actions);
                 }

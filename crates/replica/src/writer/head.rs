@@ -59,7 +59,7 @@ impl Head {
         let (last_commit_us, part_bytes_max) = (history.last().commit_us, history.part_bytes_max());
         drop(history);
         let mut draft = Draft::new(view);
-        draft.keep_undo_log(part_bytes_max, samyama_graph::encode_effect);
+        draft.enable_undo_log(part_bytes_max, samyama_graph::encode_effect);
         Self {
             epoch,
             replica,
@@ -139,7 +139,7 @@ impl Head {
             }
             draft.finish_transaction(number);
         }
-        draft.keep_undo_log(self.part_bytes_max, samyama_graph::encode_effect);
+        draft.enable_undo_log(self.part_bytes_max, samyama_graph::encode_effect);
         draft
     }
 

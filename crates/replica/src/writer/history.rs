@@ -74,7 +74,7 @@ impl History {
             self.large_bytes += commit.memory_bytes();
             self.large.push_back(commit);
         } else {
-            self.changes.extend(GraphChange::of(effects).map(|change| (number, change)));
+            self.changes.extend(GraphChange::from_effects(effects).map(|change| (number, change)));
         }
         while self.large_bytes + self.changes.len() * size_of::<(u64, GraphChange)>() > self.bytes_max {
             let oldest = self.large.partition_point(|commit| commit.changes.is_none());

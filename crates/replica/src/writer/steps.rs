@@ -132,7 +132,7 @@ impl Core {
         }
         let run_on = RunOn::SharedThreadUntil(self.host.budget());
         match transaction.run(&*self.host, &statement, run_on, &open.context) {
-            Err(failed) if engine::is_budget_spent(&failed.error) => {
+            Err(failed) if engine::is_budget_exceeded(&failed.error) => {
                 transaction.discard_draft();
                 self.move_to_pool(job, statement, transaction, actions);
             }

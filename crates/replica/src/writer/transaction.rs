@@ -30,7 +30,7 @@ pub(super) fn describe_apply_error(error: &ApplyError) -> String {
         ApplyError::UniquenessViolated { constraint, .. } => {
             format!("another transaction has taken a key of the constraint `{constraint}`")
         }
-        ApplyError::RuleViolated(violation) => {
+        ApplyError::ConstraintViolated(violation) => {
             format!("another transaction has violated the new constraint `{}`", violation.constraint)
         }
         other => format!("its changes no longer apply: {other}"),
@@ -273,7 +273,7 @@ impl Transaction {
         }
         // Beyond this, the lock on its keys would soon cover their whole label.
         if self.is_explicit && self.effects.len() + result.effects.len() <= entries_max / 2 {
-            result.reads.add_unique_keys(GraphChange::of(&result.effects), &self.draft);
+            result.reads.add_unique_keys(GraphChange::from_effects(&result.effects), &self.draft);
         }
         if matches!(run_on, RunOn::Pool) {
             result.changes = Some(ChangeSet::new(&result.effects, &self.before, &self.draft, entries_max));
@@ -324,7 +324,7 @@ impl Transaction {
         let Some(entity) = change.entity() else { return Some("changed an index or constraint".into()) };
         let exists = entity.exists(head);
         let view = if exists { head.view() } else { self.before.view() };
-        let seen = self.security.sees(&view);
+        let seen = self.security.visible_view(&view);
         let name = match entity {
             _ if self.security.is_on_system || !entity.exists(&seen) => return None,
             Entity::Node(id) => format!("node {}", id.0),

@@ -69,10 +69,10 @@ impl OpenEpoch {
         if let Some(conflict) = conflict {
             return Err(Invalidation::Conflict(conflict));
         }
-        if !head.may_cost_more() {
+        if !head.may_amplify_cost() {
             return Ok(());
         }
-        let costs_more = |effect| head.costs_more_than_on(snapshot, effect).then_some(Invalidation::Cost);
+        let costs_more = |effect| head.amplifies_cost(snapshot, effect).then_some(Invalidation::Cost);
         find_in_place(effects.iter(), costs_more).map_or(Ok(()), Err)
     }
 

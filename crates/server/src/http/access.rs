@@ -29,7 +29,7 @@ use samyama_session::security::{Actor, CATCH_UP_TIMEOUT, Event, Identity, LoginO
 
 use super::routes::{GetRoute, Route};
 use super::{Handlers, text};
-use crate::web_pages::is_own_name;
+use crate::origins::is_local_host;
 
 pub const BASIC_CHALLENGE: &str = "Basic realm=\"samyama\", charset=\"UTF-8\"";
 
@@ -37,7 +37,7 @@ pub const BASIC_CHALLENGE: &str = "Basic realm=\"samyama\", charset=\"UTF-8\"";
 pub struct RequestOrigin {
     is_change: bool,
     /// Whether the Host header may differ from this node's name.
-    may_name_any_host: bool,
+    allows_any_host: bool,
     needs_lease: bool,
     /// None if no user is needed.
     action: Option<Action>,
@@ -48,9 +48,9 @@ pub struct RequestOrigin {
 }
 
 /// A request's authorization. Empty if authentication is disabled.
-pub struct Permission(Option<Demand>);
+pub struct Permission(Option<RequiredPrivilege>);
 
-struct Demand {
+struct RequiredPrivilege {
     identity: Identity,
     action: Action,
     needs_lease: bool,
@@ -60,12 +60,14 @@ struct Demand {
 impl Permission {
     /// Returns the caller's user name, which is empty if authentication is disabled.
     pub fn user(&self) -> &str {
-        self.0.as_ref().map_or("", |demand| demand.identity.principal().name())
+        self.0.as_ref().map_or("", |required| required.identity.principal().name())
     }
 
     /// Fails unless the user has the privilege now.
     pub fn check(&self) -> Result<(), Failure> {
-        let Some(Demand { identity, action, needs_lease, node_context }) = &self.0 else { return Ok(()) };
+        let Some(RequiredPrivilege { identity, action, needs_lease, node_context }) = &self.0 else {
+            return Ok(());
+        };
         if *needs_lease {
             node_context.security.lease.check_lease()?;
         }
@@ -73,19 +75,19 @@ impl Permission {
         if context.must_change_password {
             return Err(failures::credentials_expired());
         }
-        context.demand(&(*action).into()).map_err(|error| failures::from_exec_error(&error, false))
+        context.require(&(*action).into()).map_err(|error| failures::from_exec_error(&error, false))
     }
 }
 
 impl RequestOrigin {
-    pub fn of(request: &Request<Incoming>, route: Route, peer: Option<SocketAddr>) -> Self {
+    pub fn new(request: &Request<Incoming>, route: Route, peer: Option<SocketAddr>) -> Self {
         let header = |name: HeaderName| {
             let value = request.headers().get(name)?;
             Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
         };
         Self {
             is_change: matches!(route, Route::Post(_) | Route::Query(_)),
-            may_name_any_host: matches!(
+            allows_any_host: matches!(
                 route,
                 Route::Query(_) | Route::Get(Some(GetRoute::Root | GetRoute::Probe(_)))
             ),
@@ -120,14 +122,18 @@ impl RequestOrigin {
         }
         let client = LoginOrigin { address: self.peer, is_forwarded: false };
         let logged_in = security.log_in(&auth, client).await;
-        let principal = logged_in.map_err(|failure| match status_of(&failure) {
+        let principal = logged_in.map_err(|failure| match http_status(&failure) {
             StatusCode::UNAUTHORIZED => log_in(&failure.message),
             status => text(status, format!("{}\n", failure.message)),
         })?;
         let identity = Identity::new(&security.lease, principal, false);
         let node_context = Arc::clone(&handlers.node_context);
-        let permission =
-            Permission(Some(Demand { identity, action, needs_lease: self.needs_lease, node_context }));
+        let permission = Permission(Some(RequiredPrivilege {
+            identity,
+            action,
+            needs_lease: self.needs_lease,
+            node_context,
+        }));
         let mut checked = permission.check();
         // The privilege may have just been granted on another node.
         if checked.is_err() && security.lease.catch_up(CATCH_UP_TIMEOUT).await {
@@ -147,14 +153,14 @@ impl RequestOrigin {
 
     /// Rejects and audits an untrusted request.
     pub fn check_trust(&self, handlers: &Handlers) -> Result<(), &'static str> {
-        let Some(reason) = self.not_trusted(handlers) else { return Ok(()) };
+        let Some(reason) = self.untrusted_reason(handlers) else { return Ok(()) };
         let audit = &handlers.node_context.security.audit;
         audit.record(Event::LoginFailed, Actor::new("", self.peer), &format!("HTTP: {reason}"));
         Err(reason)
     }
 
     /// Returns why the request is untrusted regardless of its credentials, if it is.
-    fn not_trusted(&self, handlers: &Handlers) -> Option<&'static str> {
+    fn untrusted_reason(&self, handlers: &Handlers) -> Option<&'static str> {
         let named = match &self.host {
             Some(host) => host.as_str(),
             // Browsers always send the header. Some health checks do not.
@@ -162,14 +168,15 @@ impl RequestOrigin {
             None => "",
         };
         // A DNS rebinding attacker has no password.
-        let is_any_name_safe = self.may_name_any_host && handlers.node_context.security.requires_login();
-        if !is_any_name_safe
-            && !is_own_name(named, &handlers.node_context.system().raft.status().address.http)
+        let skips_host_check = self.allows_any_host && handlers.node_context.security.requires_login();
+        if !skips_host_check
+            && !is_local_host(named, &handlers.node_context.system().raft.status().address.http)
         {
             return Some("unexpected Host header: use this node's IP address or its advertise.http");
         }
-        let is_own = |origin: &String| origin.split_once("://").is_some_and(|(_, host)| host == named);
-        if self.origin.as_ref().is_some_and(|origin| !is_own(origin)) {
+        let is_same_origin =
+            |origin: &String| origin.split_once("://").is_some_and(|(_, host)| host == named);
+        if self.origin.as_ref().is_some_and(|origin| !is_same_origin(origin)) {
             return Some("cross-origin request rejected");
         }
         None
@@ -177,7 +184,7 @@ impl RequestOrigin {
 }
 
 /// Returns the HTTP status for a failure.
-pub fn status_of(failure: &Failure) -> StatusCode {
+pub fn http_status(failure: &Failure) -> StatusCode {
     let mut parts = failure.code.split('.').skip(1);
     match (parts.next(), parts.next(), parts.next()) {
         (_, _, Some("AuthenticationRateLimit")) => StatusCode::TOO_MANY_REQUESTS,
@@ -224,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn basic_credentials_are_read_as_browsers_and_curl_write_them() {
+    fn basic_credentials_are_parsed() {
         let read = |header: &str| {
             basic(header)
                 .map(|auth| (auth.principal.unwrap_or_default(), auth.credentials.unwrap_or_default()))
@@ -232,8 +239,8 @@ mod tests {
         // `ada:pass:word` and `ü:é`.
         assert_eq!(read("Basic YWRhOnBhc3M6d29yZA=="), Some(("ada".into(), "pass:word".into())));
         assert_eq!(read("basic w7w6w6k"), Some(("ü".into(), "é".into())));
-        for wrong in ["Bearer YWRhOnBhc3M6d29yZA==", "Basic", "Basic !", "Basic YWRh"] {
-            assert_eq!(read(wrong), None, "{wrong}");
+        for invalid in ["Bearer YWRhOnBhc3M6d29yZA==", "Basic", "Basic !", "Basic YWRh"] {
+            assert_eq!(read(invalid), None, "{invalid}");
         }
     }
 }

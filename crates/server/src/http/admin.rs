@@ -22,7 +22,8 @@ use serde_json::json;
 use super::access::{Permission, RequestOrigin};
 use super::routes::PostRoute;
 use super::{
-    Handlers, HttpResponse, NOT_SERVED, archive, backup, error_response, json, members, seed, served, text,
+    Handlers, HttpResponse, NOT_SERVED, archive, backup, error_response, json, members, seed,
+    target_database, text,
 };
 use crate::limits::TRANSFER_TIMEOUT;
 
@@ -60,10 +61,10 @@ pub async fn respond(
         Some(PostRoute::Members) => members::respond(handlers, origin, variable, request.into_body()).await,
         Some(PostRoute::Rebuild) => rebuild(handlers, variable),
         Some(PostRoute::TransferLeadership) if variable.is_empty() => {
-            transfer(served(handlers, &request), None).await
+            transfer(target_database(handlers, &request), None).await
         }
         Some(PostRoute::TransferLeadership) => match variable.parse() {
-            Ok(id) => transfer(served(handlers, &request), Some(id)).await,
+            Ok(id) => transfer(target_database(handlers, &request), Some(id)).await,
             Err(_) => error_response(StatusCode::BAD_REQUEST, "a member id must be a number", None),
         },
         // Only a process that was started with failpoints can arm one.

@@ -21,7 +21,7 @@ use serde_json::json;
 use super::access::{Permission, RequestOrigin};
 use super::backup::{self, Download};
 use super::routes::PostRoute;
-use super::{HEAD_TIMEOUT, Handlers, error_response, json};
+use super::{HEADER_TIMEOUT, Handlers, error_response, json};
 
 const BODY_BYTES_MAX: usize = 1 << 20;
 /// A response ends with the segment that reaches this size.
@@ -35,9 +35,9 @@ type RequestKey = (String, Option<IpAddr>, Option<PostRoute>, String);
 
 /// When each request was last audited.
 #[derive(Default)]
-pub struct RepeatedRequests(Mutex<HashMap<RequestKey, Instant>>);
+pub struct AuditedRequests(Mutex<HashMap<RequestKey, Instant>>);
 
-impl RepeatedRequests {
+impl AuditedRequests {
     /// If this returns false, the caller has to audit the request.
     pub(super) fn was_audited(
         &self,
@@ -66,7 +66,7 @@ fn archive_sources(handlers: &Handlers) -> BTreeMap<Arc<str>, ArchiveSource> {
         .databases()
         .into_iter()
         .filter(|database| !database.is_composite())
-        .map(|database| ArchiveSource::of(&database));
+        .map(|database| ArchiveSource::new(&database));
     // A reopened database comes later and overrides its closed history.
     let all = node_context.closed_histories.archive_sources().into_iter().chain(open);
     all.filter(|candidate| node_context.quarantined(candidate.group).is_none())
@@ -76,7 +76,7 @@ fn archive_sources(handlers: &Handlers) -> BTreeMap<Arc<str>, ArchiveSource> {
 
 /// Takes the last archived transaction of each database, and responds with the range of each history.
 pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incoming) -> Response<Full<Bytes>> {
-    let body = tokio::time::timeout(HEAD_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await;
+    let body = tokio::time::timeout(HEADER_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await;
     if let Err(rejection) = origin.check(handlers).await {
         return rejection;
     }

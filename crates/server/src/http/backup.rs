@@ -31,7 +31,7 @@ use super::{Handlers, error_response};
 pub const DOWNLOADS_MAX: usize = 4;
 /// A client that reads nothing for this long is disconnected.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
-const PIECE_BYTES_MAX: usize = 256 * 1024;
+const CHUNK_BYTES_MAX: usize = 256 * 1024;
 /// The response header for a stopped database: `term/node/index`, or empty if the log has no entries.
 const LAST_ENTRY: &str = "x-samyama-last-entry";
 /// The response header for a running database, in microseconds since the Unix epoch.
@@ -79,12 +79,12 @@ pub(super) fn send(
     permission: Permission,
     named: &str,
 ) -> Response<Download> {
-    let ((encoder, mut encoded), (sender, pieces)) = (mpsc::channel(2), mpsc::channel(2));
+    let ((encoder, mut encoded), (sender, chunks)) = (mpsc::channel(2), mpsc::channel(2));
     let named = named.to_owned();
     tokio::task::spawn_blocking(move || {
         // Unwind-safe because the replica is only read. The client sees a truncated stream.
         let written = panics::contained(|| {
-            let mut out = Output::with_capacity(PIECE_BYTES_MAX, PieceWriter(encoder));
+            let mut out = Output::with_capacity(CHUNK_BYTES_MAX, ChunkWriter(encoder));
             write(&mut out)?;
             out.flush()
         });
@@ -96,12 +96,12 @@ pub(super) fn send(
         drop(slot);
     });
     tokio::spawn(async move {
-        while let Some(piece) = encoded.recv().await
+        while let Some(chunk) = encoded.recv().await
             && permission.check().is_ok()
-            && sender.send_timeout(piece, STALL_TIMEOUT).await.is_ok()
+            && sender.send_timeout(chunk, STALL_TIMEOUT).await.is_ok()
         {}
     });
-    Response::new(Download(pieces))
+    Response::new(Download(chunks))
 }
 
 async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, ErrorResponse> {
@@ -160,16 +160,16 @@ impl DatabaseCopy {
     }
 }
 
-type Output = io::BufWriter<PieceWriter>;
+type Output = io::BufWriter<ChunkWriter>;
 
 /// Forwards bytes from a blocking thread.
-pub(super) struct PieceWriter(mpsc::Sender<Bytes>);
+pub(super) struct ChunkWriter(mpsc::Sender<Bytes>);
 
-impl Write for PieceWriter {
+impl Write for ChunkWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let piece = &bytes[..bytes.len().min(PIECE_BYTES_MAX)];
-        self.0.blocking_send(Bytes::copy_from_slice(piece)).map_err(|_| io::ErrorKind::BrokenPipe)?;
-        Ok(piece.len())
+        let chunk = &bytes[..bytes.len().min(CHUNK_BYTES_MAX)];
+        self.0.blocking_send(Bytes::copy_from_slice(chunk)).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        Ok(chunk.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -188,6 +188,6 @@ impl Body for Download {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        self.0.poll_recv(context).map(|piece| piece.map(|piece| Ok(Frame::data(piece))))
+        self.0.poll_recv(context).map(|chunk| chunk.map(|chunk| Ok(Frame::data(chunk))))
     }
 }

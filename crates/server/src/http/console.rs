@@ -131,10 +131,10 @@ fn settings(handlers: &Handlers, host: &str) -> String {
 /// Returns the Bolt address on the host that served the page. The browser can reach that host, but possibly
 /// not the node's cluster address.
 pub fn bolt_address(handlers: &Handlers, host: &str) -> String {
-    let own = handlers.node_context.system().raft.status().address.bolt;
-    match (host_of(host), own.rsplit_once(':')) {
+    let address = handlers.node_context.system().raft.status().address.bolt;
+    match (host_of(host), address.rsplit_once(':')) {
         (host, Some((_, port))) if !host.is_empty() => format!("{host}:{port}"),
-        _ => own,
+        _ => address,
     }
 }
 
@@ -161,9 +161,9 @@ fn is_file_name(name: &str) -> bool {
 
 /// Returns a file in the smallest encoding that the browser accepts. Returns None if there is no such file.
 async fn file(directory: &Path, name: &str, accepted: &str) -> Option<Response<Full<Bytes>>> {
-    for (encoding, ending) in [("br", ".br"), ("gzip", ".gz")] {
+    for (encoding, extension) in [("br", ".br"), ("gzip", ".gz")] {
         let is_accepted = accepted.split(',').any(|token| token.trim() == encoding);
-        if is_accepted && let Ok(bytes) = read_shared(directory.join(format!("{name}{ending}"))).await {
+        if is_accepted && let Ok(bytes) = read_shared(directory.join(format!("{name}{extension}"))).await {
             let mut response = content(name, bytes);
             response.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static(encoding));
             return Some(response);
@@ -187,9 +187,11 @@ async fn read_shared(path: PathBuf) -> std::io::Result<Bytes> {
 }
 
 fn content(name: &str, bytes: Bytes) -> Response<Full<Bytes>> {
-    let ending = name.rsplit_once('.').map_or("", |(_, ending)| ending);
-    let kind =
-        TYPES.iter().find(|(known, _)| *known == ending).map_or("application/octet-stream", |found| found.1);
+    let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
+    let kind = TYPES
+        .iter()
+        .find(|(suffix, _)| *suffix == extension)
+        .map_or("application/octet-stream", |found| found.1);
     let caching = if name.starts_with(HASHED) { "public, max-age=31536000, immutable" } else { "no-cache" };
     let mut response = Response::new(Full::new(bytes));
     let headers = response.headers_mut();

@@ -13,8 +13,8 @@ use super::{Handlers, NOT_SERVED, console, json, status, text};
 /// Returns this node's addresses, using the host name from the request.
 pub fn document(handlers: &Handlers, host: &str) -> Response<Full<Bytes>> {
     let bolt = console::bolt_address(handlers, host);
-    let own = handlers.node_context.system().raft.status().address.http;
-    let http = format!("{}://{}", handlers.scheme(), if host.is_empty() { &own } else { host });
+    let address = handlers.node_context.system().raft.status().address.http;
+    let http = format!("{}://{}", handlers.scheme(), if host.is_empty() { &address } else { host });
     let document = json!({
         "bolt_direct": format!("bolt://{bolt}"),
         "bolt_routing": format!("neo4j://{bolt}"),
@@ -31,11 +31,11 @@ pub fn document(handlers: &Handlers, host: &str) -> Response<Full<Bytes>> {
 /// Responds with `true` if this node can serve the database in the requested role, and otherwise with 404 and
 /// `false`.
 pub async fn probe(handlers: &Handlers, probe: Probe, name: &str) -> Response<Full<Bytes>> {
-    let is_ready = status::not_ready(handlers, Some(name)).await.is_none();
-    let leads = matches!(handlers.node_context.database(name), DatabaseLookup::Open(database)
+    let is_ready = status::not_ready_reason(handlers, Some(name)).await.is_none();
+    let is_leader = matches!(handlers.node_context.database(name), DatabaseLookup::Open(database)
         if database.raft.status().leader == Some(handlers.node_context.settings.node));
-    let holds = is_ready && (probe == Probe::Available || leads == (probe == Probe::Writable));
-    text(if holds { StatusCode::OK } else { StatusCode::NOT_FOUND }, holds.to_string())
+    let passes = is_ready && (probe == Probe::Available || is_leader == (probe == Probe::Writable));
+    text(if passes { StatusCode::OK } else { StatusCode::NOT_FOUND }, passes.to_string())
 }
 
 /// Returns the page `/db/NAME/cluster/status`.
@@ -49,7 +49,7 @@ pub async fn cluster_status(handlers: &Handlers, name: &str) -> Response<Full<By
     let is_voter = voters.contains(&raft.id.to_string());
     let page = json!({
         "core": is_voter,
-        "healthy": status::not_ready(handlers, Some(name)).await.is_none(),
+        "healthy": status::not_ready_reason(handlers, Some(name)).await.is_none(),
         "lastAppliedRaftIndex": database.published().index,
         "leader": raft.leader.map(|id| id.to_string()),
         "memberId": raft.id.to_string(),

@@ -28,7 +28,7 @@ impl Sample {
         let (mut sum_us, mut buckets) = (0, bounds_s.map(|bound_s| (bound_s, 0)).collect::<Vec<_>>());
         for part in parts {
             sum_us += part.sum_us();
-            buckets.iter_mut().zip(part.counts()).for_each(|((_, count), more)| *count += more);
+            buckets.iter_mut().zip(part.counts()).for_each(|((_, count), added)| *count += added);
         }
         Self::Histogram { sum_s: sum_us as f64 / 1e6, buckets }
     }

@@ -15,16 +15,16 @@ use samyama_session::node::lifecycle::Lifecycle;
 
 use super::Handlers;
 use super::exposition::{Exposition, Label, Sample};
-use crate::starting::Starting;
+use crate::startup::Startup;
 
 /// One database at the time of the request.
-struct Measured<'a> {
+struct DatabaseSample<'a> {
     database: &'a Database,
     status: RaftStatus,
     published: Arc<Published>,
 }
 
-impl Measured<'_> {
+impl DatabaseSample<'_> {
     /// Adds the database label.
     fn labels(&self, label: Option<Label>) -> Vec<Label> {
         label.into_iter().chain([("database", self.database.name.to_string())]).collect()
@@ -33,7 +33,7 @@ impl Measured<'_> {
 
 struct MetricsPage<'a> {
     exposition: Exposition,
-    databases: Vec<Measured<'a>>,
+    databases: Vec<DatabaseSample<'a>>,
 }
 
 impl<'a> MetricsPage<'a> {
@@ -57,16 +57,16 @@ impl<'a> MetricsPage<'a> {
     ) {
         self.exposition.add(
             name,
-            values.into_iter().map(|(of, value)| (vec![(label, of.into())], Sample::Count(value))),
+            values.into_iter().map(|(key, value)| (vec![(label, key.into())], Sample::Count(value))),
         );
     }
 
     /// Adds a per-database metric.
-    fn each(&mut self, name: &'static str, value: fn(&Measured<'a>) -> u64) {
-        self.each_labelled(name, |database| [(None, value(database))]);
+    fn per_db(&mut self, name: &'static str, value: fn(&DatabaseSample<'a>) -> u64) {
+        self.per_db_labelled(name, |database| [(None, value(database))]);
     }
 
-    fn each_labelled<V>(&mut self, name: &'static str, values: impl Fn(&Measured<'a>) -> V)
+    fn per_db_labelled<V>(&mut self, name: &'static str, values: impl Fn(&DatabaseSample<'a>) -> V)
     where
         V: IntoIterator<Item = (Option<Label>, u64)>,
     {
@@ -76,10 +76,12 @@ impl<'a> MetricsPage<'a> {
         }
     }
 
-    fn each_histogram(&mut self, name: &'static str, of: fn(&Measured<'a>) -> &'a Histogram) {
+    fn per_db_histogram(&mut self, name: &'static str, select: fn(&DatabaseSample<'a>) -> &'a Histogram) {
         self.exposition.add(
             name,
-            self.databases.iter().map(|database| (database.labels(None), Sample::histogram([of(database)]))),
+            self.databases
+                .iter()
+                .map(|database| (database.labels(None), Sample::histogram([select(database)]))),
         );
     }
 }
@@ -90,7 +92,7 @@ fn read(counter: &AtomicU64) -> u64 {
 
 pub fn page(handlers: &Handlers, exposition: Exposition) -> String {
     let open = handlers.node_context.databases();
-    let databases = open.iter().filter(|database| !database.is_composite()).map(|database| Measured {
+    let databases = open.iter().filter(|database| !database.is_composite()).map(|database| DatabaseSample {
         database,
         status: database.raft.status(),
         published: database.published(),
@@ -109,9 +111,9 @@ pub fn page(handlers: &Handlers, exposition: Exposition) -> String {
 }
 
 /// Returns the metrics available during startup.
-pub fn starting_page(starting: &Starting, exposition: Exposition) -> String {
+pub fn startup_page(startup: &Startup, exposition: Exposition) -> String {
     let mut page = MetricsPage { exposition, databases: Vec::new() };
-    process(&mut page, &starting.node, &starting.memory, starting.percent());
+    process(&mut page, &startup.node, &startup.memory, startup.percent());
     page.exposition.into_text()
 }
 
@@ -123,26 +125,26 @@ fn logs(page: &mut MetricsPage<'_>, handlers: &Handlers) {
 }
 
 fn raft(page: &mut MetricsPage<'_>, handlers: &Handlers) {
-    page.each("raft_is_leader", |of| u64::from(of.status.role == Role::Leader));
-    page.each("raft_term", |of| of.status.term);
-    page.each("raft_leader_known", |of| u64::from(of.status.leader.is_some()));
-    page.each("raft_elections_started_total", |of| of.status.elections_started);
-    page.each("raft_elections_won_total", |of| of.status.elections_won);
-    page.each("raft_heartbeat_timeouts_total", |of| of.status.heartbeat_timeouts);
-    page.each("raft_is_idle", |of| u64::from(of.status.is_idle));
-    page.each("raft_last_log_index", |of| of.status.last_log_index);
-    page.each("raft_flushed_index", |of| of.status.flushed_index);
-    page.each("raft_committed_index", |of| of.status.committed_index);
-    page.each("raft_applied_index", |of| of.status.applied_index);
-    page.each("raft_snapshot_index", |of| of.status.snapshot_index);
-    page.each("raft_snapshot_bytes", |of| of.status.snapshot_bytes);
-    page.each("raft_purged_index", |of| of.status.purged_index);
-    page.each_labelled("raft_quorum_acked_ms", |of| of.status.quorum_acked_ms_ago.map(|ms| (None, ms)));
-    page.each_labelled("raft_replication_lag_entries", |of| followers(of, |member| member.lag_entries));
-    page.each_labelled("raft_replication_lag_ms", |of| followers(of, |member| member.lag_ms));
-    page.each("log_fsyncs_total", |of| of.status.fsyncs);
+    page.per_db("raft_is_leader", |db| u64::from(db.status.role == Role::Leader));
+    page.per_db("raft_term", |db| db.status.term);
+    page.per_db("raft_leader_known", |db| u64::from(db.status.leader.is_some()));
+    page.per_db("raft_elections_started_total", |db| db.status.elections_started);
+    page.per_db("raft_elections_won_total", |db| db.status.elections_won);
+    page.per_db("raft_heartbeat_timeouts_total", |db| db.status.heartbeat_timeouts);
+    page.per_db("raft_is_idle", |db| u64::from(db.status.is_idle));
+    page.per_db("raft_last_log_index", |db| db.status.last_log_index);
+    page.per_db("raft_flushed_index", |db| db.status.flushed_index);
+    page.per_db("raft_committed_index", |db| db.status.committed_index);
+    page.per_db("raft_applied_index", |db| db.status.applied_index);
+    page.per_db("raft_snapshot_index", |db| db.status.snapshot_index);
+    page.per_db("raft_snapshot_bytes", |db| db.status.snapshot_bytes);
+    page.per_db("raft_purged_index", |db| db.status.purged_index);
+    page.per_db_labelled("raft_quorum_acked_ms", |db| db.status.quorum_acked_ms_ago.map(|ms| (None, ms)));
+    page.per_db_labelled("raft_replication_lag_entries", |db| followers(db, |member| member.lag_entries));
+    page.per_db_labelled("raft_replication_lag_ms", |db| followers(db, |member| member.lag_ms));
+    page.per_db("log_fsyncs_total", |db| db.status.fsyncs);
     page.histogram("log_fsync_seconds", handlers.node_context.sync_times());
-    page.each("log_bytes", |of| of.status.log_bytes);
+    page.per_db("log_bytes", |db| db.status.log_bytes);
 
     let log = handlers
         .node_context
@@ -151,8 +153,8 @@ fn raft(page: &mut MetricsPage<'_>, handlers: &Handlers) {
         .as_ref()
         .and_then(|data| data.open_directory("log").ok());
     page.value("log_disk_bytes", log.as_ref().and_then(os_usage::directory_bytes));
-    page.value("log_sync_pending_ms", page.databases.first().map_or(0, |of| of.status.sync_pending_ms));
-    page.each("log_has_space", |of| u64::from(of.status.disk_full_reason.is_none()));
+    page.value("log_sync_pending_ms", page.databases.first().map_or(0, |db| db.status.sync_pending_ms));
+    page.per_db("log_has_space", |db| u64::from(db.status.disk_full_reason.is_none()));
 }
 
 /// Writes a value for every database in the catalog, because a quarantined one is not open and has no other
@@ -169,46 +171,46 @@ fn quarantine(page: &mut MetricsPage<'_>, handlers: &Handlers) {
 }
 
 /// Returns the value for each follower that has one.
-fn followers(of: &Measured<'_>, value: fn(&MemberStatus) -> Option<u64>) -> Vec<(Option<Label>, u64)> {
-    let known = |member: &MemberStatus| Some((Some(("follower", member.id.to_string())), value(member)?));
-    of.status.members.iter().filter_map(known).collect()
+fn followers(db: &DatabaseSample<'_>, value: fn(&MemberStatus) -> Option<u64>) -> Vec<(Option<Label>, u64)> {
+    let sample = |member: &MemberStatus| Some((Some(("follower", member.id.to_string())), value(member)?));
+    db.status.members.iter().filter_map(sample).collect()
 }
 
 fn writer(page: &mut MetricsPage<'_>) {
-    page.each("writer_statements_total", |of| read(&of.database.writer.metrics.statements));
-    page.each("writer_transactions_total", |of| read(&of.database.writer.metrics.transactions));
-    page.each("writer_entries_total", |of| read(&of.database.writer.metrics.entries));
-    page.each("writer_bytes_total", |of| read(&of.database.writer.metrics.bytes));
-    page.each("writer_epochs_total", |of| read(&of.database.writer.metrics.epochs));
-    page.each("writer_lock_waits_total", |of| read(&of.database.writer.metrics.lock_waits));
-    page.each("writer_lock_timeouts_total", |of| read(&of.database.writer.metrics.lock_timeouts));
-    page.each("writer_reruns_total", |of| read(&of.database.writer.metrics.reruns));
-    page.each("writer_conflicts_total", |of| read(&of.database.writer.metrics.conflicts));
-    page.each("writer_deadlocks_total", |of| read(&of.database.writer.metrics.deadlocks));
-    page.each("writer_pool_runs_total", |of| read(&of.database.writer.metrics.pool_runs));
-    page.each("writer_rejected_entries_total", |of| read(&of.database.writer.metrics.rejected_entries));
-    page.each("writer_unknown_outcomes_total", |of| read(&of.database.writer.metrics.unknown_outcomes));
-    page.each("writer_entries_in_flight", |of| read(&of.database.commits.entries_in_flight));
-    page.each("writer_bytes_in_flight", |of| read(&of.database.commits.bytes_in_flight));
-    page.each_histogram("commit_seconds", |of| &of.database.commits.seconds);
-    page.each("history_bytes", |of| of.database.replica.history.lock().bytes() as u64);
-    page.each_labelled("archive_lag_ms", |of| {
-        of.database.archived.lag(&of.database.replica).map(|(_, ms)| (None, ms))
+    page.per_db("writer_statements_total", |db| read(&db.database.writer.metrics.statements));
+    page.per_db("writer_transactions_total", |db| read(&db.database.writer.metrics.transactions));
+    page.per_db("writer_entries_total", |db| read(&db.database.writer.metrics.entries));
+    page.per_db("writer_bytes_total", |db| read(&db.database.writer.metrics.bytes));
+    page.per_db("writer_epochs_total", |db| read(&db.database.writer.metrics.epochs));
+    page.per_db("writer_lock_waits_total", |db| read(&db.database.writer.metrics.lock_waits));
+    page.per_db("writer_lock_timeouts_total", |db| read(&db.database.writer.metrics.lock_timeouts));
+    page.per_db("writer_reruns_total", |db| read(&db.database.writer.metrics.reruns));
+    page.per_db("writer_conflicts_total", |db| read(&db.database.writer.metrics.conflicts));
+    page.per_db("writer_deadlocks_total", |db| read(&db.database.writer.metrics.deadlocks));
+    page.per_db("writer_pool_runs_total", |db| read(&db.database.writer.metrics.pool_runs));
+    page.per_db("writer_rejected_entries_total", |db| read(&db.database.writer.metrics.rejected_entries));
+    page.per_db("writer_unknown_outcomes_total", |db| read(&db.database.writer.metrics.unknown_outcomes));
+    page.per_db("writer_entries_in_flight", |db| read(&db.database.commits.entries_in_flight));
+    page.per_db("writer_bytes_in_flight", |db| read(&db.database.commits.bytes_in_flight));
+    page.per_db_histogram("commit_seconds", |db| &db.database.commits.seconds);
+    page.per_db("history_bytes", |db| db.database.replica.history.lock().bytes() as u64);
+    page.per_db_labelled("archive_lag_ms", |db| {
+        db.database.archived.lag(&db.database.replica).map(|(_, ms)| (None, ms))
     });
-    page.each_labelled("keys_retained", |of| {
-        let (members, clients) = of.database.replica.keys.lock().counts();
+    page.per_db_labelled("keys_retained", |db| {
+        let (members, clients) = db.database.replica.keys.lock().counts();
         [("members", members), ("clients", clients)]
             .map(|(kind, count)| (Some(("source", kind.to_owned())), count as u64))
     });
 }
 
 fn graph_and_queries(page: &mut MetricsPage<'_>, handlers: &Handlers) {
-    page.each("graph_nodes", |of| of.published.view.node_count());
-    page.each("graph_bytes", |of| of.published.view.size_bytes());
-    page.each("graph_relationships", |of| of.published.view.relationship_count());
-    page.each("graph_transactions_total", |of| of.published.view.transaction_number());
-    page.each_labelled("plan_cache_lookups_total", |of| {
-        let metrics = &of.database.plans.metrics;
+    page.per_db("graph_nodes", |db| db.published.view.node_count());
+    page.per_db("graph_bytes", |db| db.published.view.size_bytes());
+    page.per_db("graph_relationships", |db| db.published.view.relationship_count());
+    page.per_db("graph_transactions_total", |db| db.published.view.transaction_number());
+    page.per_db_labelled("plan_cache_lookups_total", |db| {
+        let metrics = &db.database.plans.metrics;
         [
             ("hit_raw", metrics.hits_raw.sum()),
             ("hit_stripped", read(&metrics.hits_stripped)),
@@ -216,12 +218,12 @@ fn graph_and_queries(page: &mut MetricsPage<'_>, handlers: &Handlers) {
         ]
         .map(|(outcome, count)| (Some(("outcome", outcome.to_owned())), count))
     });
-    page.each("plan_compilations_total", |of| read(&of.database.plans.metrics.compilations));
-    page.each("plan_compile_errors_total", |of| read(&of.database.plans.metrics.compile_errors));
-    page.each("plan_compile_us_total", |of| read(&of.database.plans.metrics.compile_us));
-    page.each("plan_cache_bytes", |of| of.database.plans.bytes() as u64);
-    page.each("plan_cache_entries", |of| of.database.plans.entries() as u64);
-    page.each("plan_cache_evictions_total", |of| of.database.plans.evictions());
+    page.per_db("plan_compilations_total", |db| read(&db.database.plans.metrics.compilations));
+    page.per_db("plan_compile_errors_total", |db| read(&db.database.plans.metrics.compile_errors));
+    page.per_db("plan_compile_us_total", |db| read(&db.database.plans.metrics.compile_us));
+    page.per_db("plan_cache_bytes", |db| db.database.plans.bytes() as u64);
+    page.per_db("plan_cache_entries", |db| db.database.plans.entries() as u64);
+    page.per_db("plan_cache_evictions_total", |db| db.database.plans.evictions());
     let node_context = &handlers.node_context;
     page.value("planner_queue_length", node_context.planner.queue_length());
     page.value("pool_threads_busy", node_context.shares.read_threads.used());
@@ -267,7 +269,7 @@ fn clients(page: &mut MetricsPage<'_>, handlers: &Handlers) {
 fn certificate(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     page.sample(
         "certificate_expires_seconds",
-        handlers.encryption.expires_in_s().map(|left| Sample::Seconds(left as f64)),
+        handlers.encryption.expires_in_s().map(|remaining| Sample::Seconds(remaining as f64)),
     );
 }
 
@@ -281,22 +283,22 @@ fn disk(page: &mut MetricsPage<'_>, handlers: &Handlers) {
 
 /// Writes the process metrics that the operating system provides.
 fn process(page: &mut MetricsPage<'_>, lifecycle: &Lifecycle, memory: &MemoryManager, started_percent: u64) {
-    let of = os_usage::measure();
-    page.value("process_resident_memory_bytes", of.resident_bytes);
-    page.value("process_open_fds", of.open_fds);
+    let usage = os_usage::measure();
+    page.value("process_resident_memory_bytes", usage.resident_bytes);
+    page.value("process_open_fds", usage.open_fds);
 
-    page.sample("process_cpu_seconds_total", Some(Sample::Seconds(of.cpu_us as f64 / 1e6)));
+    page.sample("process_cpu_seconds_total", Some(Sample::Seconds(usage.cpu_us as f64 / 1e6)));
     page.value(
         "process_start_time_seconds",
         lifecycle.started_at.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs()),
     );
     page.value("start_percent", started_percent);
-    let of = memory.stats();
-    page.value("memory_limit_bytes", of.bytes_max);
-    page.value("memory_used_bytes", of.used_bytes);
-    page.value("memory_reserved_bytes", of.taken_bytes);
+    let usage = memory.stats();
+    page.value("memory_limit_bytes", usage.bytes_max);
+    page.value("memory_used_bytes", usage.used_bytes);
+    page.value("memory_reserved_bytes", usage.reserved_bytes);
 
-    let kinds = [("statements", of.rejected), ("graph", of.growth_rejected)];
+    let kinds = [("statements", usage.rejected), ("graph", usage.growth_rejected)];
     page.labelled("memory_rejections_total", "consumer", kinds);
     page.value("panics_total", panics::count());
 

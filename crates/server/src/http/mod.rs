@@ -53,26 +53,26 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
 use self::access::RequestOrigin;
-pub use self::archive::RepeatedRequests;
+pub use self::archive::AuditedRequests;
 pub use self::backup::DOWNLOADS_MAX;
 use self::exposition::Exposition;
 use self::query::HttpClient;
 pub use self::query::Queries;
 use self::routes::{GetRoute, PostRoute, Route};
-use crate::encryption::{AcceptError, AcceptedStream, Encryption, end_with};
+use crate::encryption::{AcceptError, AcceptedStream, Encryption, respond_and_close};
 use crate::keepalive::enable_keepalive;
 use crate::limits::HTTP_CONNECTIONS_MAX;
-use crate::starting::Starting;
+use crate::startup::Startup;
 use crate::statements::StatementMetrics;
 
 /// The maximum size of the request headers. Tokens and cookies take a few kilobytes.
-const HEAD_BYTES_MAX: usize = 64 * 1024;
+const HEADER_BYTES_MAX: usize = 64 * 1024;
 
 /// A connection that sends no request for this long is closed.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// After a client disconnects, hyper gets this long to read the remaining bytes and detect non-HTTP input.
-const LAST_BYTES_TIMEOUT: Duration = Duration::from_millis(10);
+const LINGER_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// The response to a plaintext client when TLS is required.
 const TLS_REQUIRED: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: \
@@ -94,7 +94,7 @@ pub struct Handlers {
     pub procedures_hash: String,
     /// Limits concurrent backup downloads.
     pub downloads: Arc<Semaphore>,
-    pub repeated: RepeatedRequests,
+    pub repeated: AuditedRequests,
     pub queries: Queries,
 }
 
@@ -106,7 +106,7 @@ impl Handlers {
 
 /// Serves startup progress until the handlers are installed.
 pub struct HttpState {
-    pub starting: Starting,
+    pub startup: Startup,
     pub encryption: Arc<Encryption>,
     pub isolation: Arc<Isolation>,
     metric_help: Arc<BTreeMap<String, String>>,
@@ -116,12 +116,12 @@ pub struct HttpState {
 impl HttpState {
     pub fn new(
         config: &Config,
-        starting: Starting,
+        startup: Startup,
         encryption: Arc<Encryption>,
         isolation: Arc<Isolation>,
     ) -> Self {
         Self {
-            starting,
+            startup,
             encryption,
             isolation,
             metric_help: Arc::clone(&config.metric_help),
@@ -154,7 +154,7 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
         let peer = stream.peer_addr().ok();
         let client = Arc::new(HttpClient {
             peer,
-            slot: slots.arrive(peer, HTTP_CONNECTIONS_MAX),
+            slot: slots.admit(peer, HTTP_CONNECTIONS_MAX),
             logged_in: Default::default(),
         });
         let [watched, served, owner] = [&client; 3].map(Arc::clone);
@@ -203,17 +203,17 @@ async fn serve_http(
     client: &HttpClient,
     http_state: &Arc<HttpState>,
 ) -> Result<bool, AcceptError> {
-    match http_state.encryption.open(stream, HEAD_TIMEOUT).await? {
+    match http_state.encryption.open(stream, HEADER_TIMEOUT).await? {
         AcceptedStream::Plain(stream) => Ok(serve_requests(stream, client, http_state).await),
         AcceptedStream::Encrypted(stream) => Ok(serve_requests(stream, client, http_state).await),
         AcceptedStream::NoTls(stream) => {
-            end_with(stream, &TLS_ALERT).await?;
+            respond_and_close(stream, &TLS_ALERT).await?;
             Err(AcceptError::Rejected(
                 "a client attempted TLS, which is not enabled on this node; use http://".into(),
             ))
         }
         AcceptedStream::TlsMissing(stream) => {
-            end_with(stream, TLS_REQUIRED.as_bytes()).await?;
+            respond_and_close(stream, TLS_REQUIRED.as_bytes()).await?;
             let reason = "a client connected without TLS, which this node requires; use https://";
             Err(AcceptError::Rejected(reason.into()))
         }
@@ -242,14 +242,14 @@ async fn serve_requests(
         }
     });
     let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT).max_buf_size(HEAD_BYTES_MAX);
+    http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(HEADER_BYTES_MAX);
     // hyper stops reading while it has bytes of a later request, and would then miss a disconnect.
     let (mut received, writer) = tokio::io::split(stream);
-    let (reader, mut read_ahead) = tokio::io::simplex(HEAD_BYTES_MAX);
+    let (reader, mut read_ahead) = tokio::io::simplex(HEADER_BYTES_MAX);
     let disconnected = async {
         drop(tokio::io::copy(&mut received, &mut read_ahead).await);
         drop(read_ahead.shutdown().await);
-        tokio::time::sleep(LAST_BYTES_TIMEOUT).await;
+        tokio::time::sleep(LINGER_TIMEOUT).await;
     };
     tokio::select! {
         biased;
@@ -266,13 +266,11 @@ async fn respond(
     request: Request<Incoming>,
     client: &HttpClient,
 ) -> HttpResponse {
-    let (route, variable) = Route::of(request.method(), request.uri().path());
+    let (route, variable) = Route::resolve(request.method(), request.uri().path());
     let Some(handlers) = http_state.handlers.get() else {
         return match route {
-            Route::Query(endpoint) => {
-                query::while_starting(&http_state.starting, endpoint, request.headers())
-            }
-            _ => while_starting(http_state, route).map(Either::Left),
+            Route::Query(endpoint) => query::during_startup(&http_state.startup, endpoint, request.headers()),
+            _ => during_startup(http_state, route).map(Either::Left),
         };
     };
     if let Route::Query(endpoint) = route {
@@ -283,7 +281,7 @@ async fn respond(
         client.slot.reacquire(HTTP_CONNECTIONS_MAX);
     }
     let peer = client.peer;
-    let origin = RequestOrigin::of(&request, route, peer);
+    let origin = RequestOrigin::new(&request, route, peer);
     let permission = match origin.check(handlers).await {
         Ok(permission) => permission,
         Err(rejection) => return rejection.map(Either::Left),
@@ -322,14 +320,14 @@ async fn respond(
 }
 
 /// A starting node reports live, so that it is not killed, but not ready.
-fn while_starting(http_state: &HttpState, route: Route) -> Response<Full<Bytes>> {
+fn during_startup(http_state: &HttpState, route: Route) -> Response<Full<Bytes>> {
     match route {
         Route::Get(Some(GetRoute::Live)) => text(StatusCode::OK, "live\n".into()),
         Route::Get(Some(GetRoute::Metrics)) => {
-            metrics_text(metrics::starting_page(&http_state.starting, http_state.exposition()))
+            metrics_text(metrics::startup_page(&http_state.startup, http_state.exposition()))
         }
         _ => {
-            let reason = format!("not ready: the node is starting: {}\n", http_state.starting.describe());
+            let reason = format!("not ready: the node is starting: {}\n", http_state.startup.describe());
             text(StatusCode::SERVICE_UNAVAILABLE, reason)
         }
     }
@@ -348,17 +346,17 @@ async fn get(
     match route {
         GetRoute::Metrics => scrape(Arc::clone(http_state)).await,
         GetRoute::Live => text(StatusCode::OK, "live\n".into()),
-        GetRoute::Ready => match status::not_ready(handlers, database_name(request)).await {
+        GetRoute::Ready => match status::not_ready_reason(handlers, database_name(request)).await {
             None => text(StatusCode::OK, "ready\n".into()),
             Some(reason) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n")),
         },
         GetRoute::Status => json(status::page(handlers)),
         GetRoute::Fingerprints => found(
-            served(handlers, request).map(|database| status::fingerprints(handlers, &database)),
+            target_database(handlers, request).map(|database| status::fingerprints(handlers, &database)),
             NOT_SERVED,
         ),
         GetRoute::LogEntry => found(
-            served(handlers, request).and_then(|database| status::trace(&database, variable)),
+            target_database(handlers, request).and_then(|database| status::trace(&database, variable)),
             "no trace for that entry: request a recent index from the leader of its term\n",
         ),
         GetRoute::Probe(probe) => discovery::probe(handlers, probe, variable).await,
@@ -375,7 +373,7 @@ fn database_name(request: &Request<Incoming>) -> Option<&str> {
 }
 
 /// Returns the database that a request names, or else the default one, if this node serves it.
-fn served(handlers: &Handlers, request: &Request<Incoming>) -> Option<Arc<Database>> {
+fn target_database(handlers: &Handlers, request: &Request<Incoming>) -> Option<Arc<Database>> {
     let found = handlers.node_context.database(database_name(request).unwrap_or(DEFAULT_DATABASE));
     if let DatabaseLookup::Open(database) = found { Some(database) } else { None }
 }
@@ -422,7 +420,7 @@ fn error_response(code: StatusCode, reason: &str, leader: Option<&MemberStatus>)
 async fn scrape(http_state: Arc<HttpState>) -> Response<Full<Bytes>> {
     static BUILDING: Semaphore = Semaphore::const_new(1);
     let building = async move {
-        let (_turn, handlers) = (BUILDING.acquire().await, http_state.handlers.get()?);
+        let (_permit, handlers) = (BUILDING.acquire().await, http_state.handlers.get()?);
         in_place(&Tokio, || panics::contained(|| metrics::page(handlers, http_state.exposition())).ok())
     };
     match scoped_task::run_on(&Handle::current(), building).await.flatten() {

@@ -152,7 +152,7 @@ fn find<T: Copy>(router: &Router<T>, path: &str) -> (Option<T>, String) {
 
 impl Route {
     /// Returns the route of a request, and the variable part of its path, which may be empty.
-    pub fn of(method: &Method, path: &str) -> (Self, String) {
+    pub fn resolve(method: &Method, path: &str) -> (Self, String) {
         match (method, find(&QUERIES, path.trim_end_matches('/'))) {
             (&Method::POST, (Some(endpoint), variable)) => (Self::Query(endpoint), variable),
             (&Method::DELETE, (Some(Endpoint { api, step: TransactionStep::Continue }), variable)) => {

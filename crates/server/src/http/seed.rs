@@ -17,7 +17,7 @@ use super::{Handlers, error_response, json};
 
 /// A client that sends nothing for this long is disconnected.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
-const PIECES_QUEUED_MAX: usize = 16;
+const CHUNKS_QUEUED_MAX: usize = 16;
 
 pub async fn respond(
     handlers: &Handlers,
@@ -25,14 +25,14 @@ pub async fn respond(
     mut body: Incoming,
 ) -> Response<Full<Bytes>> {
     if body.is_end_stream() {
-        // The client only wants to know whether it may send a seed.
+        // The client is only checking its permission to upload a seed.
         return json("{}".into());
     }
-    let (sender, pieces) = mpsc::channel(PIECES_QUEUED_MAX);
+    let (sender, chunks) = mpsc::channel(CHUNKS_QUEUED_MAX);
     let memory = Arc::clone(&handlers.node_context.memory);
     // Unwind-safe because the graph is not shared yet.
     let reading = tokio::task::spawn_blocking(move || {
-        panics::contained(|| seeds::read(BodyReader { pieces, piece: Bytes::new() }, &memory))
+        panics::contained(|| seeds::read(BodyReader { chunks, chunk: Bytes::new() }, &memory))
     });
     // If the body ends early, the reader reports a truncated graph.
     while let Ok(Some(Ok(frame))) = tokio::time::timeout(STALL_TIMEOUT, body.frame()).await {
@@ -46,7 +46,7 @@ pub async fn respond(
     }
     match reading.await {
         Ok(Ok(Ok(seed))) => {
-            json(serde_json::json!({ "seed": handlers.node_context.seeds.keep(seed) }).to_string())
+            json(serde_json::json!({ "seed": handlers.node_context.seeds.insert(seed) }).to_string())
         }
         Ok(Ok(Err(error))) => {
             error_response(StatusCode::BAD_REQUEST, &format!("the seed was rejected: {error}"), None)
@@ -57,16 +57,16 @@ pub async fn respond(
 
 /// A blocking reader for the request body.
 struct BodyReader {
-    pieces: mpsc::Receiver<Bytes>,
-    piece: Bytes,
+    chunks: mpsc::Receiver<Bytes>,
+    chunk: Bytes,
 }
 
 impl Read for BodyReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.piece.is_empty() {
-            let Some(piece) = self.pieces.blocking_recv() else { return Ok(0) };
-            self.piece = piece;
+        while self.chunk.is_empty() {
+            let Some(chunk) = self.chunks.blocking_recv() else { return Ok(0) };
+            self.chunk = chunk;
         }
-        (&mut self.piece).reader().read(buffer)
+        (&mut self.chunk).reader().read(buffer)
     }
 }

@@ -33,7 +33,7 @@ pub fn page(handlers: &Handlers) -> String {
         "quarantined": handlers.node_context.quarantined(GroupId::SYSTEM).as_deref(),
         "databases": others.iter().map(|other| replica(other, &other.raft.status())).collect::<Vec<_>>(),
         "is_placement_pending": !handlers.node_context.catalog().is_placed_on(&status.members),
-        "listed": listed(handlers),
+        "listed": placements(handlers),
         "membership_state": membership_state_name(&status.membership_state),
         "bolt": status.address.bolt,
         "peer": status.address.peer,
@@ -93,7 +93,7 @@ fn members(status: &RaftStatus) -> Vec<Value> {
 }
 
 /// Describes the desired placement and local replica of every database that has a log.
-fn listed(handlers: &Handlers) -> Vec<Value> {
+fn placements(handlers: &Handlers) -> Vec<Value> {
     let Some(replicas) = handlers.node_context.replicas() else { return Vec::new() };
     let open = replicas.members();
     let describe = |record: &Arc<DatabaseRecord>| {
@@ -147,36 +147,39 @@ fn membership_state_name(membership_state: &MembershipState) -> &'static str {
 
 /// Returns why the node is not ready, if it is not. Checks the named database, or else every running database
 /// that the node hosts or should host.
-pub async fn not_ready(handlers: &Handlers, only: Option<&str>) -> Option<String> {
+pub async fn not_ready_reason(handlers: &Handlers, filter: Option<&str>) -> Option<String> {
     let (node_context, lifecycle) = (&handlers.node_context, &handlers.node_context.lifecycle);
     let failure = lifecycle.failure().map(|reason| format!("the node has failed: {reason}"));
     let stopping = || lifecycle.is_draining().then(|| "the node is stopping".to_owned());
     if let Some(reason) = failure.or_else(|| node_context.not_a_member()).or_else(stopping) {
         return Some(reason);
     }
-    if let Some(name) = only {
+    if let Some(name) = filter {
         return match node_context.database(name) {
             DatabaseLookup::Missing => Some("there is no such database".into()),
             DatabaseLookup::Stopped => Some("the database is stopped".into()),
-            DatabaseLookup::Elsewhere(_) => Some("the database is hosted on other nodes".into()),
+            DatabaseLookup::Remote(_) => Some("the database is hosted on other nodes".into()),
             DatabaseLookup::Open(database) if database.is_composite() => {
-                unusable_part(node_context, &database.name).await
+                constituent_error(node_context, &database.name).await
             }
-            named => unusable(node_context, named).await,
+            named => readiness_error(node_context, named).await,
         };
     }
     // After this, the catalog is up to date.
     if let Some(reason) =
-        unusable(node_context, DatabaseLookup::Open(Arc::clone(node_context.system()))).await
+        readiness_error(node_context, DatabaseLookup::Open(Arc::clone(node_context.system()))).await
     {
         return Some(reason);
     }
     let catalog = node_context.catalog();
     if !catalog.is_initialized() {
-        return unusable(node_context, DatabaseLookup::Unknown).await;
+        return readiness_error(node_context, DatabaseLookup::Unknown).await;
     }
     let check_database = async |name: &Arc<str>| {
-        Some(format!("database {name}: {}", unusable(node_context, node_context.database(name)).await?))
+        Some(format!(
+            "database {name}: {}",
+            readiness_error(node_context, node_context.database(name)).await?
+        ))
     };
     let reasons = join_all(catalog.databases.keys().map(check_database)).await;
     let mut reasons = reasons.into_iter().flatten();
@@ -186,13 +189,13 @@ pub async fn not_ready(handlers: &Handlers, only: Option<&str>) -> Option<String
 
 /// Returns why a constituent of a composite database is unavailable. Constituents hosted only on other nodes
 /// are checked there.
-async fn unusable_part(node_context: &NodeContext, composite: &str) -> Option<String> {
+async fn constituent_error(node_context: &NodeContext, composite: &str) -> Option<String> {
     let parts: Vec<_> =
         node_context.catalog().constituents(composite).map(|(part, _)| Arc::clone(part)).collect();
     for part in &parts {
         let reason = match node_context.database(part) {
             DatabaseLookup::Stopped => Some("the database is stopped".into()),
-            named => unusable(node_context, named).await,
+            named => readiness_error(node_context, named).await,
         };
         if let Some(reason) = reason {
             return Some(format!("part {part}: {reason}"));
@@ -202,7 +205,7 @@ async fn unusable_part(node_context: &NodeContext, composite: &str) -> Option<St
 }
 
 /// Returns why this node cannot serve linearizable reads of a database that it hosts or should host.
-async fn unusable(node_context: &NodeContext, named: DatabaseLookup) -> Option<String> {
+async fn readiness_error(node_context: &NodeContext, named: DatabaseLookup) -> Option<String> {
     let quarantined = |reason| format!("the local replica is quarantined, because {reason}");
     let database = match named {
         DatabaseLookup::Open(database) => database,
@@ -211,7 +214,7 @@ async fn unusable(node_context: &NodeContext, named: DatabaseLookup) -> Option<S
         }
         DatabaseLookup::Opening(_) => return Some("this node is opening or receiving it".into()),
         DatabaseLookup::Quarantined(_, reason) => return Some(quarantined(reason)),
-        DatabaseLookup::Elsewhere(_) | DatabaseLookup::Stopped | DatabaseLookup::Missing => return None,
+        DatabaseLookup::Remote(_) | DatabaseLookup::Stopped | DatabaseLookup::Missing => return None,
     };
     let status = database.raft.status();
     if let Some(reason) = node_context.quarantined(database.group) {

@@ -73,8 +73,8 @@ impl ReplicaHost<Tokio> for DatabaseHost {
             replica.set_vector_directory(data, ["groups", &group.to_string(), "vectors"].iter().collect());
         }
         self.states.lock().insert(group, Arc::clone(&replica));
-        let known = self.node_context.upgrade().zip(self.record(group));
-        let seed = known.and_then(|(node_context, record)| node_context.seeds.take(&record.seed));
+        let found = self.node_context.upgrade().zip(self.record(group));
+        let seed = found.and_then(|(node_context, record)| node_context.seeds.take(&record.seed));
         Box::new(reconciler::machine(replica).with_seed(seed))
     }
 

@@ -12,19 +12,19 @@ use samyama_session::node::databases::DatabaseLookup;
 use tokio::time::timeout;
 
 use super::host::DatabaseHost;
-use super::reconciler::{end_with, follow_catalog, reconcile};
+use super::reconciler::{reconcile, stop_on_failure, watch_catalog};
 use crate::limits::{BOOTSTRAP_TIMEOUT, START_POLL_INTERVAL};
-use crate::starting::Starting;
+use crate::startup::Startup;
 
-/// Starts the tasks that follow the catalog, and waits until the replicas on the disk are loaded. The only voter of a new cluster
-/// creates the default database first, from `seed` if there is one.
+/// Starts the tasks that watch the catalog, and waits until the replicas on the disk are loaded. The only
+/// voter of a new cluster creates the default database first, from `seed` if there is one.
 pub async fn load_databases(
     node_context: &Arc<NodeContext>,
     config: Arc<Config>,
     seed: Option<View>,
-    starting: &Starting,
+    startup: &Startup,
 ) -> io::Result<()> {
-    tokio::spawn(end_with(Arc::clone(node_context.system()), Arc::clone(node_context)));
+    tokio::spawn(stop_on_failure(Arc::clone(node_context.system()), Arc::clone(node_context)));
 
     let cluster = node_context.system().raft.status();
     let is_only_voter =
@@ -34,7 +34,7 @@ pub async fn load_databases(
     }
     tokio::spawn(maintain_placement(
         Arc::clone(node_context),
-        seed.map(|seed| node_context.seeds.keep(seed)),
+        seed.map(|seed| node_context.seeds.insert(seed)),
     ));
     if is_only_voter && !node_context.wait_until_initialized(BOOTSTRAP_TIMEOUT).await {
         return Err(io::Error::other(
@@ -42,17 +42,17 @@ pub async fn load_databases(
         ));
     }
     reconcile(node_context, &config);
-    tokio::spawn(follow_catalog(Arc::clone(node_context), Arc::clone(&config)));
+    tokio::spawn(watch_catalog(Arc::clone(node_context), Arc::clone(&config)));
     node_context.manage_replicas(Arc::new(DatabaseHost::new(node_context, Arc::clone(&config))));
     while let Some(replicas) = node_context.replicas()
         && timeout(START_POLL_INTERVAL, replicas.loaded()).await.is_err()
     {
-        starting.log_progress();
+        startup.log_progress();
         if let Some(reason) = node_context.lifecycle.failure() {
             return Err(io::Error::other(reason.to_string()));
         }
     }
-    starting.end()?;
+    startup.end()?;
     match node_context.database(DEFAULT_DATABASE) {
         // An embedded database has no other node to fall back on.
         DatabaseLookup::Quarantined(_, reason) if config.listen.bolt.is_empty() => {

@@ -33,14 +33,14 @@ pub(super) fn open(
         Database::new(id, consensus, replica, node_context.planner.clone(), config, &node_context.memory);
     database.replica.set_read_only(record.is_read_only);
     node_context.add(&database);
-    // The catalog may have changed after the caller read it but before `follow_catalog` could see this
+    // The catalog may have changed after the caller read it but before `watch_catalog` could see this
     // database.
     update_access_modes(node_context, &node_context.catalog());
-    tokio::spawn(end_with(database, Arc::clone(node_context)));
+    tokio::spawn(stop_on_failure(database, Arc::clone(node_context)));
 }
 
 /// Watches the catalog until the runtime shuts down.
-pub async fn follow_catalog(node_context: Arc<NodeContext>, config: Arc<Config>) {
+pub async fn watch_catalog(node_context: Arc<NodeContext>, config: Arc<Config>) {
     let mut changed = node_context.shared_catalog().changes();
     loop {
         changed.mark_seen();
@@ -84,10 +84,10 @@ fn close_dropped(node_context: &NodeContext, catalog: &SystemCatalog) {
 }
 
 fn open_new(node_context: &Arc<NodeContext>, config: &Config, catalog: &SystemCatalog) {
-    let served = node_context.databases();
+    let databases = node_context.databases();
     let has_logs = matches!(node_context.system().raft, Consensus::Raft(_));
     for (name, record) in catalog.databases.iter().filter(|(_, record)| record.is_composite() || !has_logs) {
-        if record.desired.is_stopped || served.iter().any(|database| database.is(record)) {
+        if record.desired.is_stopped || databases.iter().any(|database| database.is(record)) {
             continue;
         }
         let replica = replica(config, &node_context.memory);
@@ -122,7 +122,7 @@ fn update_access_modes(node_context: &NodeContext, catalog: &SystemCatalog) {
 }
 
 /// Stops the node if a database's log fails.
-pub(crate) async fn end_with(database: Arc<Database>, node_context: Arc<NodeContext>) {
+pub(crate) async fn stop_on_failure(database: Arc<Database>, node_context: Arc<NodeContext>) {
     let reason = database.raft.fatal().await;
     if node_context.lifecycle.is_draining() || !node_context.is_open(&database) {
         // A requested shutdown is not a failure.

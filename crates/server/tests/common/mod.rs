@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, Value};
-use samyama_procedures::native::{Native, Opened, rows};
+use samyama_procedures::native::{Native, OpenResult, rows};
 use samyama_session::node::procedures::{ProcedureRegistry, Sessionless};
 
 pub const SETTINGS: &str = r#"{
@@ -42,7 +42,7 @@ pub fn procedures() -> Arc<ProcedureRegistry> {
     )
 }
 
-fn initialize(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn initialize(_: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let one = || Value::Integer(1);
     for (label, properties) in [
         ("Cluster", [("lastGroup", one()), ("voters", vec![one()].into())]),

@@ -37,7 +37,7 @@ pub struct ClientContext {
     /// The entry of this session in the registry.
     pub(crate) registration: SessionRegistration,
     /// When the last potentially writing transaction ended.
-    pub(crate) written_at: Instant,
+    pub(crate) last_write_at: Instant,
 }
 
 impl ClientContext {
@@ -48,10 +48,11 @@ impl ClientContext {
     ) -> Self {
         let (info, principal) = (Arc::clone(&client.info), client.principal.clone());
         let interrupt = Arc::new(Interrupt::default());
-        let registration = node_context.registry.enter(Arc::clone(&info), Arc::clone(&interrupt), connection);
+        let registration =
+            node_context.registry.register(Arc::clone(&info), Arc::clone(&interrupt), connection);
         registration.set_user(&principal);
         Self {
-            databases: Databases::new(Arc::clone(node_context), registration.own_transaction(), client),
+            databases: Databases::new(Arc::clone(node_context), registration.transaction_handle(), client),
             registration,
             node_context: Arc::clone(node_context),
             identity: Identity::new(&node_context.security.lease, principal, info.forwarded_by.is_some()),
@@ -59,7 +60,7 @@ impl ClientContext {
             impersonated: None,
             info,
             interrupt,
-            written_at: Instant::now(),
+            last_write_at: Instant::now(),
         }
     }
 
@@ -67,7 +68,7 @@ impl ClientContext {
         self.set_principal(Principal::Unauthenticated);
         let (security, origin) = (&self.node_context.security, self.origin());
         let rejected =
-            |failure| security.rejected(auth.principal.as_deref().unwrap_or_default(), origin, failure);
+            |failure| security.reject(auth.principal.as_deref().unwrap_or_default(), origin, failure);
         if security.requires_login() && !origin.is_forwarded && self.node_context.catalog().is_initialized() {
             self.authorize(|| security.lease.check_lease()).await.map_err(rejected)?;
         }
@@ -110,7 +111,7 @@ impl ClientContext {
         self.registration.set_user(&principal);
         self.databases = Databases::new(
             Arc::clone(&self.node_context),
-            self.registration.own_transaction(),
+            self.registration.transaction_handle(),
             SessionClient { principal: principal.clone(), ..self.databases.client.clone() },
         );
         self.identity =
@@ -144,7 +145,7 @@ impl ClientContext {
     /// Audits a finished transaction's commands, unless it definitely did not commit.
     pub(crate) fn audit_changes<T>(&self, outcome: &Result<T, Failure>) {
         if outcome.as_ref().err().is_none_or(|failure| failure.code == codes::COMMIT_FAILED) {
-            for change in self.registration.own_transaction().take_changes() {
+            for change in self.registration.transaction_handle().take_changes() {
                 self.node_context.security.audit.record_change(self.actor(), &change);
             }
         }
@@ -158,7 +159,7 @@ impl ClientContext {
     }
 
     /// Delays a statement while its user exceeds its CPU share.
-    pub(crate) async fn wait_for_turn(&self, database: &SessionDatabase) -> Result<(), Failure> {
+    pub(crate) async fn throttle(&self, database: &SessionDatabase) -> Result<(), Failure> {
         let Some(start) = database.scheduler.start_time() else { return Ok(()) };
         self.interrupt.guard(Box::pin(tokio::time::sleep_until(start.into()))).await
     }

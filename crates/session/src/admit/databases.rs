@@ -13,11 +13,11 @@ use crate::failures;
 use crate::node::NodeContext;
 use crate::node::databases::DatabaseLookup;
 use crate::node::resources::{SessionClient, SessionState};
-use crate::node::sessions::OwnTransaction;
+use crate::node::sessions::CurrentTransaction;
+use crate::shares::cpu::TenantScheduler;
 use crate::shares::memory::{Charge, TenantMemory};
-use crate::shares::processor::TenantScheduler;
 use crate::shares::tenant::Tenant;
-use crate::spill::Space;
+use crate::spill::SpillDirectory;
 
 /// Looks up a database by its client-supplied name.
 ///
@@ -36,7 +36,7 @@ pub fn find(node_context: &NodeContext, name: &str) -> Result<Arc<Database>, Fai
         DatabaseLookup::Stopped => {
             format!("The database `{name}` is stopped. Run START DATABASE in a session on `system`.")
         }
-        DatabaseLookup::Elsewhere(_) => {
+        DatabaseLookup::Remote(_) => {
             let message = format!(
                 "This node does not host the database `{name}`. Connect with neo4j:// to be routed to the \
                  nodes that do. SHOW DATABASES on `system` lists them."
@@ -93,7 +93,7 @@ impl SessionDatabase {
     fn new(
         node_context: &Arc<NodeContext>,
         database: &Arc<Database>,
-        own: OwnTransaction,
+        current: CurrentTransaction,
         client: &SessionClient,
     ) -> Arc<Self> {
         let (shares, catalog) = (&node_context.shares, node_context.catalog());
@@ -102,7 +102,7 @@ impl SessionDatabase {
         let (memory, scheduler) = (TenantMemory::new(shares, &tenant), TenantScheduler::new(shares, &tenant));
         let directory =
             node_context.settings.data_directory.clone().filter(|_| shares.spill_bytes.capacity > 0);
-        let spill = directory.map(|directory| Space {
+        let spill = directory.map(|directory| SpillDirectory {
             directory,
             quota: Arc::clone(&shares.spill_bytes),
             tenant: Arc::clone(&tenant),
@@ -110,7 +110,7 @@ impl SessionDatabase {
         let session = Arc::new(SessionState {
             node_context: Arc::clone(node_context),
             database: Arc::clone(database),
-            transaction: own,
+            transaction: current,
             memory: Some(Arc::clone(&memory)),
             client: Some(client.clone()),
         });
@@ -149,16 +149,16 @@ impl SessionDatabase {
 /// The databases that one session can use.
 pub struct Databases {
     node_context: Arc<NodeContext>,
-    own: OwnTransaction,
+    current: CurrentTransaction,
     pub(super) client: SessionClient,
     /// The database of the last transaction. Most sessions use only one.
     last: Mutex<Option<Arc<SessionDatabase>>>,
 }
 
 impl Databases {
-    /// `own` is the open transaction of the session.
-    pub fn new(node_context: Arc<NodeContext>, own: OwnTransaction, client: SessionClient) -> Self {
-        Self { node_context, own, client, last: Mutex::default() }
+    /// `current` is the open transaction of the session.
+    pub fn new(node_context: Arc<NodeContext>, current: CurrentTransaction, client: SessionClient) -> Self {
+        Self { node_context, current, client, last: Mutex::default() }
     }
 
     /// Looks up a database. None selects the default database.
@@ -169,15 +169,15 @@ impl Databases {
             !Arc::ptr_eq(&last.database, &database)
                 || last.catalog_version != self.node_context.catalog().version
         });
-        let new = || SessionDatabase::new(&self.node_context, &database, self.own.clone(), &self.client);
+        let new = || SessionDatabase::new(&self.node_context, &database, self.current.clone(), &self.client);
         Ok(Arc::clone(last.get_or_insert_with(new)))
     }
 }
 
 /// Returns the record of a running database whose clients must be routed to other nodes.
-pub(crate) fn served_elsewhere(node_context: &NodeContext, name: &str) -> Option<Arc<DatabaseRecord>> {
+pub(crate) fn remote_record(node_context: &NodeContext, name: &str) -> Option<Arc<DatabaseRecord>> {
     match node_context.database(name) {
-        DatabaseLookup::Elsewhere(record) | DatabaseLookup::Quarantined(record, _) => Some(record),
+        DatabaseLookup::Remote(record) | DatabaseLookup::Quarantined(record, _) => Some(record),
         // Building a new replica of a large database takes minutes.
         DatabaseLookup::Opening(record) => {
             node_context.reports().leader(record.group).is_some().then_some(record)

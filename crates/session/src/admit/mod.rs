@@ -55,7 +55,7 @@ pub struct TransactionScope<'a> {
     pub settings: &'a Arc<TransactionSettings>,
     pub options: &'a TransactionOptions,
     /// Whether it has run no statements and can still switch databases.
-    pub is_untouched: bool,
+    pub is_unused: bool,
     /// Whether one of its statements changes users, privileges or databases.
     pub changes_system: bool,
 }
@@ -77,7 +77,7 @@ pub enum Execution {
 }
 
 impl ClientContext {
-    /// Returns what the session may do under these settings.
+    /// Returns the session's privileges under these settings.
     pub(crate) fn security_context(
         &self,
         settings: &TransactionSettings,
@@ -114,15 +114,16 @@ impl ClientContext {
         }
     }
 
-    /// Returns what the user of a statement may do now. A read calls this once it has its view: the statement may have
-    /// been admitted before this node had applied a REVOKE, and must not see newer data with the older privileges.
+    /// Returns the current privileges of a statement's user. A read calls this once it has its view: the
+    /// statement may have been admitted before this node had applied a REVOKE, and must not see newer data
+    /// with the older privileges.
     pub(crate) fn current_security(&self, admitted: &Admitted) -> Result<SecurityContext, Failure> {
         let security = self.security_context(&admitted.settings)?;
         security.check(&admitted.prepared.plan).map_err(|error| failures::from_exec_error(&error, false))?;
         Ok(security)
     }
 
-    /// Admits the statement of a RUN. `options` are those of an auto-commit statement, and None inside a
+    /// Admits the statement of a RUN. `options` is set for an auto-commit statement, and None inside a
     /// transaction.
     ///
     /// Returns the statement, and the options of its transaction with the name of the database that was chosen.
@@ -138,8 +139,8 @@ impl ClientContext {
             let message = format!("The query has {} bytes; {QUERY_BYTES_MAX} is the limit.", query.len());
             return Err(failures::invalid(message));
         }
-        let given = options.filter(|_| open.is_none());
-        let (mut settings, mut options) = match (open, given) {
+        let requested = options.filter(|_| open.is_none());
+        let (mut settings, mut options) = match (open, requested) {
             (Some(open), _) => (Arc::clone(open.settings), None),
             (None, Some(options)) => {
                 self.check_available()?;
@@ -151,20 +152,20 @@ impl ClientContext {
         if self.needs_login(&settings) {
             return Err(failures::not_logged_in());
         }
-        let bytes = query.len() + map_bytes(parameters) + given.map_or(0, options::memory_bytes);
+        let bytes = query.len() + map_bytes(parameters) + requested.map_or(0, options::memory_bytes);
         let mut charge = settings.database.charge(bytes)?;
-        self.wait_for_turn(&settings.database).await?;
+        self.throttle(&settings.database).await?;
         let mut schema_fingerprint = settings.database.schema_fingerprint();
         let (mut prepared, mut is_final) = self.prepare_for_routing(&settings, query, parameters).await?;
         // A stale read may have resolved an outdated home database, and only the plan reveals that this is a
         // write.
-        if let Some(given) = given
+        if let Some(requested) = requested
             && settings.unnamed
             && settings.level.allows_stale_data()
             && prepared.plan.kind() != PlanKind::Read
             && self.acting_user(settings.impersonated.as_ref()).is_some()
         {
-            let (current, with_name) = Box::pin(self.settings(given.clone(), true)).await?;
+            let (current, with_name) = Box::pin(self.settings(requested.clone(), true)).await?;
             (settings, options) = (current, Some(with_name));
             (prepared, is_final) = Box::pin(self.prepare_for_routing(&settings, query, parameters)).await?;
         }
@@ -278,7 +279,7 @@ fn check(
     // START and STOP are privileges on the database that the command names. DBMS privileges are the same for
     // all databases.
     if let (Some(Administration { database: Some(name), .. }), Some(_)) = (command, &security.user) {
-        let name = name.given_string(&prepared.bind(parameters), "name").map_err(rejected)?.to_lowercase();
+        let name = name.constant_string(&prepared.bind(parameters), "name").map_err(rejected)?.to_lowercase();
         security = identity.administration_context(&name.into())?;
     }
     security.check(plan).map_err(rejected)?;
@@ -299,7 +300,7 @@ pub fn is_from_session(name: &str) -> bool {
     name.starts_with('\0')
 }
 
-/// Returns whether a plan changes what all databases share: users, roles, privileges, and the list of databases.
+/// Returns whether a plan changes users, roles, privileges or databases.
 pub fn changes_system(plan: &Plan) -> bool {
     plan.administration().is_some()
 }

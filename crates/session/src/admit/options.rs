@@ -16,7 +16,7 @@ use samyama_replica::submit::key_allocator::ForwardMetadata;
 
 use super::databases::{Databases, SessionDatabase};
 use crate::database::bookmark::{
-    is_bookmark, merge_bookmarks, names_successor, parse_bookmark, write_bookmark,
+    has_newer_incarnation, is_bookmark, merge_bookmarks, parse_bookmark, write_bookmark,
 };
 use crate::failures::invalid;
 use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, HistoryRequest, WAIT_KEY};
@@ -59,9 +59,9 @@ pub struct TransactionSettings {
     pub client_timeout: bool,
     /// Whether the client omitted the database, in which case the resolved name is reported back.
     pub unnamed: bool,
-    /// The lowest severity of notifications that the client wants: `WARNING`, `INFORMATION` or `OFF`.
+    /// The minimum notification severity: `WARNING`, `INFORMATION` or `OFF`.
     pub severity: Option<Arc<str>>,
-    /// The categories of notifications that the client does not want.
+    /// The disabled notification categories.
     pub disabled: Vec<Arc<str>>,
     /// The user to impersonate, if any.
     pub impersonated: Option<Arc<str>>,
@@ -78,10 +78,10 @@ pub struct TransactionSettings {
 impl TransactionSettings {
     /// Returns the bookmark of the transaction, if it has read or written at this log index.
     pub fn bookmark_at(&self, index: LogIndex) -> Arc<str> {
-        let own = write_bookmark(&self.database.bookmark_prefix, index.max(self.bookmark));
+        let bookmark = write_bookmark(&self.database.bookmark_prefix, index.max(self.bookmark));
         match &self.other_bookmarks {
-            Some(others) => format!("{own},{others}").into(),
-            None => own.into(),
+            Some(others) => format!("{bookmark},{others}").into(),
+            None => bookmark.into(),
         }
     }
 
@@ -135,7 +135,7 @@ pub fn check(
     let database = databases.find(options.database.as_deref())?;
     let level = read_level(&options.metadata, node_settings.level)?;
     let is_replaced =
-        || options.bookmarks.iter().any(|text| names_successor(text, &database.name, database.group));
+        || options.bookmarks.iter().any(|text| has_newer_incarnation(text, &database.name, database.group));
     if level != ReadLevel::Stale && is_replaced() {
         let message = format!(
             "Nothing was done: a bookmark refers to a newer incarnation of database `{}` than this node \
@@ -146,8 +146,8 @@ pub fn check(
     }
     // The operator's limit is a ceiling. A client can only lower it, and 0 means that the client sets none.
     let requested_timeout = options.timeout_ms.filter(|ms| *ms > 0).map(Duration::from_millis);
-    let requested_timeout =
-        requested_timeout.filter(|own| node_settings.query_timeout.is_none_or(|ceiling| *own <= ceiling));
+    let requested_timeout = requested_timeout
+        .filter(|requested| node_settings.query_timeout.is_none_or(|ceiling| *requested <= ceiling));
     let timeout = requested_timeout.or(node_settings.query_timeout);
     let client_key = client_key(options.metadata.get(IDEMPOTENCY_KEY))?;
     if client_key.is_some() && database.is_composite() {
@@ -174,7 +174,7 @@ pub fn check(
         client_key,
         forward: parse_forward_metadata(&options.forward)?,
         metadata: (!options.metadata.is_empty()).then(|| Arc::clone(&options.metadata)),
-        history: HistoryRequest::of(&options.metadata)?,
+        history: HistoryRequest::from_metadata(&options.metadata)?,
         database,
     })
 }
@@ -232,7 +232,7 @@ fn staleness_max(metadata: &Map, level: ReadLevel) -> Result<Duration, Failure> 
 fn isolation(metadata: &Map, database: &SessionDatabase) -> Result<IsolationLevel, Failure> {
     let level = match metadata.get(ISOLATION_KEY) {
         None => database.default_isolation,
-        Some(Value::String(name)) if let Some(level) = IsolationLevel::named(name) => level,
+        Some(Value::String(name)) if let Some(level) = IsolationLevel::from_name(name) => level,
         Some(_) => return Err(invalid(format!("{ISOLATION_KEY} must be `serializable` or `snapshot`."))),
     };
     // Commands rely on the stronger level for the invariants of users and databases.
@@ -303,7 +303,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_typo_never_weakens_a_guarantee() {
+    fn unknown_metadata_keys_are_rejected() {
         let level = |key: &str, value: Value| {
             read_level(&Map::from_pairs([(Arc::from(key), value)]), ReadLevel::Linearizable)
         };

@@ -28,21 +28,21 @@ impl ClientContext {
     pub(crate) async fn hash_passwords(&self, admitted: Admitted) -> Result<Admitted, Failure> {
         let plan = Arc::clone(&admitted.prepared.plan);
         let Some(command) = plan.administration() else { return Ok(admitted) };
-        let mut given = admitted.prepared.bind(&admitted.parameters);
+        let mut bound = admitted.prepared.bind(&admitted.parameters);
         let hashes = if plan.mode() == PlanMode::Explain {
             Default::default()
         } else {
-            self.hashes(command, &given, admitted.security.user.as_ref()).await?
+            self.hashes(command, &bound, admitted.security.user.as_ref()).await?
         };
         // An unused parameter may be a password under a misspelled name.
-        let used = given.named.iter().filter(|(name, _)| plan.parameters().contains(name));
-        given.named = Arc::new(Map::from_pairs(used.map(|(name, value)| (Arc::clone(name), value.clone()))));
-        let named = Arc::make_mut(&mut given.named);
+        let used = bound.named.iter().filter(|(name, _)| plan.parameters().contains(name));
+        bound.named = Arc::new(Map::from_pairs(used.map(|(name, value)| (Arc::clone(name), value.clone()))));
+        let named = Arc::make_mut(&mut bound.named);
         for password in command.password.iter().chain(&command.old_password) {
             match password {
                 Expression::Parameter { name } => named.insert(Arc::clone(name), Value::Null),
                 Expression::AutoParameter { index } => {
-                    drop(given.literals.get_mut(*index).map(std::mem::take))
+                    drop(bound.literals.get_mut(*index).map(std::mem::take))
                 }
                 _ => {}
             }
@@ -54,18 +54,18 @@ impl ClientContext {
         for (start, end) in command.secrets.iter().rev() {
             text.splice(start..end, MASK.chars());
         }
-        Ok(admitted.without_passwords(text.into_iter().collect(), given))
+        Ok(admitted.without_passwords(text.into_iter().collect(), bound))
     }
 
     /// Returns the values of [`HASH_PARAMETERS`].
     async fn hashes(
         &self,
         command: &Administration,
-        given: &Parameters,
+        bound: &Parameters,
         user: Option<&Arc<str>>,
     ) -> Result<[Option<Arc<str>>; 2], Failure> {
         let string = |password: &Option<Expression>| {
-            let value = password.as_ref().map(|password| password.given_string(given, "password"));
+            let value = password.as_ref().map(|password| password.constant_string(bound, "password"));
             value.transpose().map_err(|error| from_exec_error(&error, false))
         };
         let rejected = |status, reason: &str| Err(Failure::new(codes::ARGUMENT_ERROR, status, reason));
@@ -94,10 +94,10 @@ impl ClientContext {
                 checked => stored = Some(checked?),
             }
         }
-        Ok([Some(security.hash(&new, self.origin()).await.map_err(|error| not_hashed(&error))?), stored])
+        Ok([Some(security.hash(&new, self.origin()).await.map_err(|error| hashing_failed(&error))?), stored])
     }
 }
 
-pub fn not_hashed(error: &HashingFailed) -> Failure {
+pub fn hashing_failed(error: &HashingFailed) -> Failure {
     Failure::new(codes::UNKNOWN_ERROR, gql::INTERNAL_ERROR, format!("Nothing was done: {error}."))
 }

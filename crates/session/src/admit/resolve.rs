@@ -13,13 +13,13 @@ use samyama_graph::Value;
 use samyama_replica::catalog::{DEFAULT_DATABASE, SYSTEM};
 
 use super::client::ClientContext;
-use super::databases::{self, served_elsewhere};
+use super::databases::{self, remote_record};
 use super::options::{self, TransactionSettings};
 use super::{Admitted, TransactionScope, changes_system};
 use crate::compile::plan_cache::Prepared;
 use crate::failures::{self, from_read_error};
 use crate::node::databases::DatabaseLookup;
-use crate::node::databases::waiting::{self, Awaited};
+use crate::node::databases::waiting::{self, WaitTarget};
 
 /// How often to poll for the members of a new database.
 const MEMBERS_POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -54,7 +54,7 @@ impl ClientContext {
         {
             Box::pin(self.catch_up_with_system(options.received)).await?;
         }
-        self.settings_as_listed(options, is_unnamed).await
+        self.settings_from_catalog(options, is_unnamed).await
     }
 
     /// Like [`ClientContext::settings`], for the exact database that a forwarding member chose. Fails if it
@@ -66,7 +66,7 @@ impl ClientContext {
     ) -> Result<(Arc<TransactionSettings>, TransactionOptions), Failure> {
         let name = bookmark_prefix.split_once('/').map_or(bookmark_prefix, |(name, _)| name);
         let options = TransactionOptions { database: Some(name.into()), ..options };
-        let (settings, options) = self.settings_as_listed(options, false).await?;
+        let (settings, options) = self.settings_from_catalog(options, false).await?;
         if *settings.database.bookmark_prefix == *bookmark_prefix {
             Ok((settings, options))
         } else {
@@ -75,7 +75,7 @@ impl ClientContext {
     }
 
     /// Like [`ClientContext::settings`], using the local catalog's aliases.
-    async fn settings_as_listed(
+    async fn settings_from_catalog(
         &self,
         mut options: TransactionOptions,
         is_unnamed: bool,
@@ -121,7 +121,8 @@ impl ClientContext {
     /// alias's previous target. Pipelined requests that arrived together share one read index.
     pub(crate) async fn catch_up_with_system(&self, received: Option<Instant>) -> Result<(), Failure> {
         let (system, timeout) = (self.node_context.system(), self.node_context.settings.read_timeout);
-        let point = match received.and_then(|received| system.read_index_since(received.max(self.written_at)))
+        let point = match received
+            .and_then(|received| system.read_index_since(received.max(self.last_write_at)))
         {
             Some((point, _)) => point,
             None => {
@@ -160,7 +161,7 @@ impl ClientContext {
 
     /// Waits until this node knows the members of a database. It may have just been created.
     pub(crate) async fn wait_for_members(&self, name: &str) -> Result<(), Failure> {
-        let is_elsewhere = || served_elsewhere(&self.node_context, name).is_some();
+        let is_elsewhere = || remote_record(&self.node_context, name).is_some();
         if is_elsewhere() {
             return Ok(());
         }
@@ -211,11 +212,11 @@ impl ClientContext {
             None if settings.default_database == settings.database.name => return None,
             None => &settings.default_database,
         };
-        let is_this = match self.node_context.database(name) {
+        let is_current = match self.node_context.database(name) {
             DatabaseLookup::Open(database) => settings.database.name == database.name,
             _ => false,
         };
-        (!is_this).then(|| Arc::clone(name))
+        (!is_current).then(|| Arc::clone(name))
     }
 
     /// Returns the transaction settings and options retargeted to another database. `options` is set only for
@@ -230,11 +231,11 @@ impl ClientContext {
         let options = match (options, open) {
             (Some(options), _) => options,
             // The first statement determines a transaction's database.
-            (None, Some(open)) if open.is_untouched => open.options.clone(),
+            (None, Some(open)) if open.is_unused => open.options.clone(),
             _ => return Err(failures::database_mismatch(&settings.database.name, &name)),
         };
         let options = TransactionOptions { database: Some(name), ..options };
-        let (moved, options) = self.settings_as_listed(options, false).await?;
+        let (moved, options) = self.settings_from_catalog(options, false).await?;
         let (deadline, default_database) = (settings.deadline, Arc::clone(&settings.default_database));
         Ok((Arc::new(TransactionSettings { deadline, default_database, ..(*moved).clone() }), options))
     }
@@ -245,32 +246,32 @@ impl ClientContext {
         prepared: &Prepared,
         settings: &TransactionSettings,
     ) -> Result<(), Failure> {
-        let is_own = |graph: &UsedGraph| match self.node_context.database(&graph.name) {
+        let is_current = |graph: &UsedGraph| match self.node_context.database(&graph.name) {
             DatabaseLookup::Open(database) => !graph.is_dynamic && database.name == settings.database.name,
             _ => false,
         };
-        match prepared.plan.graphs().iter().find(|graph| !is_own(graph)) {
-            Some(graph) => Err(failures::several_graphs(&graph.name, graph.is_dynamic)),
+        match prepared.plan.graphs().iter().find(|graph| !is_current(graph)) {
+            Some(graph) => Err(failures::multiple_graphs(&graph.name, graph.is_dynamic)),
             None => Ok(()),
         }
     }
 
     /// Returns the database and timeout of a WAIT clause.
-    pub(crate) fn awaited_database(&self, admitted: &Admitted) -> Result<Option<Awaited>, ExecError> {
+    pub(crate) fn wait_target(&self, admitted: &Admitted) -> Result<Option<WaitTarget>, ExecError> {
         let Some(Administration { database: Some(name), wait_seconds: Some(wait), .. }) =
             admitted.prepared.plan.administration()
         else {
             return Ok(None);
         };
-        let given = admitted.prepared.bind(&admitted.parameters);
-        let Some(&Value::Integer(seconds @ 0..=0xFFFF_FFFF)) = wait.given(&given) else {
+        let bound = admitted.prepared.bind(&admitted.parameters);
+        let Some(&Value::Integer(seconds @ 0..=0xFFFF_FFFF)) = wait.constant_value(&bound) else {
             return Err(ExecError::type_error(
                 "InvalidArgumentValue",
                 "The wait timeout must be a non-negative integer",
             ));
         };
-        let name = name.given_string(&given, "name")?.to_lowercase().into();
-        Ok(Some(Awaited::new(&self.node_context, name, Duration::from_secs(seconds as u64))))
+        let name = name.constant_string(&bound, "name")?.to_lowercase().into();
+        Ok(Some(WaitTarget::new(&self.node_context, name, Duration::from_secs(seconds as u64))))
     }
 
     /// Waits until the cluster matches the catalog.
@@ -278,16 +279,17 @@ impl ClientContext {
     /// # Errors
     /// On timeout, a running database still lacks a leader or its desired placement, or a stopped or dropped
     /// one may still accept writes.
-    pub(crate) async fn wait_for_change(&self, awaited: &Awaited) -> Result<(), Failure> {
+    pub(crate) async fn wait_for_target(&self, target: &WaitTarget) -> Result<(), Failure> {
         // The command is committed, so a failed wait must not be retryable.
-        let waited = self.interrupt.guard(Box::pin(waiting::until_done(&self.node_context, awaited))).await;
+        let waited =
+            self.interrupt.guard(Box::pin(waiting::wait_for_completion(&self.node_context, target))).await;
         let Err(missing) = waited.unwrap_or_else(|_| Err("the wait was interrupted".into())) else {
             return Ok(());
         };
         let message = format!(
             "The command has taken effect, but it is not complete for the database `{}`: {missing}. It \
              continues in the background; `samyama cluster status` shows its progress.",
-            awaited.name
+            target.name
         );
         Err(Failure::new(codes::UNABLE_TO_START_DATABASE, gql::DATABASE_UNAVAILABLE, message))
     }

@@ -5,10 +5,10 @@ use samyama_graph::{Map, Value};
 use samyama_raft::replicas::ReplicaStatus;
 use samyama_raft::{MemberStatus, RaftStatus};
 
-use super::databases::{find, served_elsewhere};
+use super::databases::{find, remote_record};
 use crate::limits::ROUTING_TTL_SECONDS;
 use crate::node::NodeContext;
-use crate::node::own_address::is_routable;
+use crate::node::advertised_address::is_routable;
 
 /// Returns the routing table of a database: all voters for reads and for writes, and all members as routers.
 /// The secondaries of a TOPOLOGY serve reads too. Only local state is used. `context` is the client's routing
@@ -18,8 +18,8 @@ use crate::node::own_address::is_routable;
 pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<RoutingTable, Failure> {
     let cluster = node_context.system().raft.status();
     let reports = node_context.reports();
-    let (group, mut status) = match served_elsewhere(node_context, name) {
-        Some(record) => (record.group, node_context.located(&record)),
+    let (group, mut status) = match remote_record(node_context, name) {
+        Some(record) => (record.group, node_context.locate(&record)),
         None => match find(node_context, name)? {
             database if database.is_composite() => {
                 (database.group, common_hosts(node_context, &database.name, &cluster))
@@ -35,7 +35,7 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
         status.members.retain(is_usable);
     }
     let client = client_address(context);
-    let mut members = reachable(node_context, &status, client);
+    let mut members = member_addresses(node_context, &status, client);
     let addresses =
         |members: &[(&MemberStatus, &str)]| members.iter().map(|(_, at)| (*at).to_owned()).collect();
     let has_secondaries = node_context
@@ -46,15 +46,15 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
     read.retain(|(member, _)| member.voter || has_secondaries);
     let read = addresses(&read);
     members.retain(|(member, _)| member.voter);
-    // The leader comes first. Our own commands use the first address, so their writes need not be forwarded.
-    // Drivers choose among all addresses.
+    // The leader comes first. The CLI uses the first address, so their writes need not be forwarded. Drivers
+    // choose among all addresses.
     members.sort_by_key(|(member, _)| Some(member.id) != status.leader);
     Ok(RoutingTable {
         ttl_seconds: ROUTING_TTL_SECONDS,
         // Drivers cache the table under the requested name, even if it is an alias.
         database: name.into(),
         // Every member can route for every database.
-        route: addresses(&reachable(node_context, &cluster, client)),
+        route: addresses(&member_addresses(node_context, &cluster, client)),
         read,
         write: addresses(&members),
     })
@@ -65,7 +65,7 @@ fn common_hosts(node_context: &NodeContext, composite: &str, cluster: &RaftStatu
     let catalog = node_context.catalog();
     let graphs =
         catalog.constituents(composite).filter_map(|(_, alias)| catalog.databases.get(&alias.database));
-    let placements: Vec<_> = graphs.map(|record| node_context.located(record)).collect();
+    let placements: Vec<_> = graphs.map(|record| node_context.locate(record)).collect();
     let hosts_all = |member: &MemberStatus| {
         placements.iter().all(|placement| placement.members.iter().any(|candidate| candidate.id == member.id))
     };
@@ -75,19 +75,19 @@ fn common_hosts(node_context: &NodeContext, composite: &str, cluster: &RaftStatu
 
 /// Returns the members with their client-facing addresses. Peer addresses come from the membership; this
 /// node's comes from its configuration or the routing context.
-fn reachable<'a>(
+fn member_addresses<'a>(
     node_context: &'a NodeContext,
     status: &'a RaftStatus,
     client: Option<&'a str>,
 ) -> Vec<(&'a MemberStatus, &'a str)> {
-    let is_alone = status.members.len() == 1;
+    let is_standalone = status.members.len() == 1;
     let address = |member: &'a MemberStatus| {
         let recorded = member.address.bolt.as_str();
         if member.id == status.id {
             // A stopping node omits itself unless it is the only member.
-            let leaves = node_context.is_stopping() && !is_alone;
-            let own = &node_context.settings.own_address;
-            return (!leaves).then(|| (member, own.for_client(recorded, is_alone, client)));
+            let is_leaving = node_context.is_stopping() && !is_standalone;
+            let config = &node_context.settings.advertised_address;
+            return (!is_leaving).then(|| (member, config.for_client(recorded, is_standalone, client)));
         }
         (is_routable(recorded) && !node_context.is_rejected(member.id)).then_some((member, recorded))
     };
@@ -105,19 +105,19 @@ fn client_address(context: &Map) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::own_address::OwnAddress;
+    use crate::node::advertised_address::AdvertisedAddress;
 
     const WILDCARD: &str = "0.0.0.0:7687";
     const PRIVATE: &str = "10.0.0.1:7687";
     const CLIENT_ADDRESS: Option<&str> = Some("db.example.org:17687");
 
-    fn own(advertised: &str, listed: bool) -> OwnAddress {
-        OwnAddress { advertised: advertised.into(), listed }
+    fn address_config(advertised: &str, is_listed: bool) -> AdvertisedAddress {
+        AdvertisedAddress { advertised: advertised.into(), is_listed }
     }
 
     #[test]
     fn a_standalone_node_advertises_the_address_from_its_client() {
-        let unset = own("", false);
+        let unset = address_config("", false);
         assert_eq!(unset.for_client(WILDCARD, true, CLIENT_ADDRESS), "db.example.org:17687");
         assert_eq!(unset.for_client("127.0.0.1:7687", true, CLIENT_ADDRESS), "db.example.org:17687");
         assert_eq!(unset.for_client(WILDCARD, true, None), WILDCARD);
@@ -125,16 +125,16 @@ mod tests {
 
     #[test]
     fn a_configured_address_takes_precedence() {
-        let advertised = own("db.internal:7687", false);
-        for is_alone in [true, false] {
-            assert_eq!(advertised.for_client(WILDCARD, is_alone, CLIENT_ADDRESS), "db.internal:7687");
-            assert_eq!(own("", true).for_client(PRIVATE, is_alone, CLIENT_ADDRESS), PRIVATE);
+        let advertised = address_config("db.internal:7687", false);
+        for is_standalone in [true, false] {
+            assert_eq!(advertised.for_client(WILDCARD, is_standalone, CLIENT_ADDRESS), "db.internal:7687");
+            assert_eq!(address_config("", true).for_client(PRIVATE, is_standalone, CLIENT_ADDRESS), PRIVATE);
         }
     }
 
     #[test]
     fn a_member_advertises_its_membership_address_if_routable() {
-        let unset = own("", false);
+        let unset = address_config("", false);
         assert_eq!(unset.for_client(PRIVATE, false, CLIENT_ADDRESS), PRIVATE);
         assert_eq!(unset.for_client(WILDCARD, false, CLIENT_ADDRESS), "db.example.org:17687");
         assert_eq!(unset.for_client("[::]:7687", false, CLIENT_ADDRESS), "db.example.org:17687");
@@ -144,8 +144,8 @@ mod tests {
     fn an_unusable_client_address_is_ignored() {
         let context = |address: Value| Map::from_pairs([("address".into(), address)]);
         assert_eq!(client_address(&context(Value::from("localhost:7687"))), Some("localhost:7687"));
-        for useless in [Value::from(""), Value::from(":7687"), Value::from(WILDCARD), Value::from(7)] {
-            assert_eq!(client_address(&context(useless)), None);
+        for invalid in [Value::from(""), Value::from(":7687"), Value::from(WILDCARD), Value::from(7)] {
+            assert_eq!(client_address(&context(invalid)), None);
         }
         assert_eq!(client_address(&Map::default()), None);
     }

@@ -35,8 +35,8 @@ fn name_bytes(name: &str) -> usize {
     128 + 8 * name.len()
 }
 
-fn are_few<'a>(mut names: impl Iterator<Item = &'a str>) -> bool {
-    names.try_fold(NAMES_BYTES_MAX, |left, name| left.checked_sub(name_bytes(name))).is_some()
+fn names_fit<'a>(mut names: impl Iterator<Item = &'a str>) -> bool {
+    names.try_fold(NAMES_BYTES_MAX, |budget, name| budget.checked_sub(name_bytes(name))).is_some()
 }
 
 fn pattern_names<'a>(patterns: &PatternDegrees<'a>) -> impl Iterator<Item = &'a str> {
@@ -81,21 +81,21 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
     let keys = (0..key_count).map(|id| &**graph.property_key_name(KeyId(id)));
     let names =
         labels.clone().map(|entry| entry.0).chain(types.clone().map(|entry| entry.0)).chain(keys.clone());
-    let has_few_names = are_few(names);
-    let has_small_indexes = are_few(graph.indexes().flat_map(|index| {
+    let has_few_names = names_fit(names);
+    let has_small_indexes = names_fit(graph.indexes().flat_map(|index| {
         key_names(graph, &index.keys).into_iter().chain([&index.name, describe_entity(graph, index.entity).1])
     }));
-    let words = Words::of(
+    let words = QueryWords::new(
         text,
         !has_few_names || !has_small_indexes || graph.indexes().nth(UNFILTERED_INDEXES_MAX).is_some(),
     );
     let is_usable = |index: &IndexDefinition| match index.kind {
-        IndexKind::Vector { .. } => words.may_have(&index.name),
-        _ => key_names(graph, &index.keys).iter().all(|key| words.may_have(key)),
+        IndexKind::Vector { .. } => words.may_contain(&index.name),
+        _ => key_names(graph, &index.keys).iter().all(|key| words.may_contain(key)),
     };
     // The name of a type is repeated for each label.
     let mut patterns = patterns(graph, label_count, type_count, &words);
-    if !are_few(pattern_names(&patterns)) {
+    if !names_fit(pattern_names(&patterns)) {
         patterns.clear();
     }
     // Any number of stored names can consist of the words of the text. Omitting one changes only estimates and warnings.
@@ -104,7 +104,7 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
         if has_few_names || words.contains(name) {
             return true;
         }
-        let fits = name.len() <= text.len() && name_bytes(name) <= budget_bytes && words.may_have(name);
+        let fits = name.len() <= text.len() && name_bytes(name) <= budget_bytes && words.may_contain(name);
         budget_bytes -= usize::from(fits) * name_bytes(name);
         fits
     };
@@ -126,27 +126,27 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
             .indexes()
             .filter(|index| !index.kind.is_ordered() || graph.is_available(index))
             .map(|index| (index, describe_entity(graph, index.entity)))
-            .filter(|(index, (_, label))| words.may_have(label) && (has_small_indexes || is_usable(index)))
-            .map(|(index, about)| describe_index(graph, index, about))
+            .filter(|(index, (_, label))| words.may_contain(label) && (has_small_indexes || is_usable(index)))
+            .map(|(index, entity)| describe_index(graph, index, entity))
             .collect(),
     }
 }
 
 /// Returns, by label and by relationship type, how many relationships start at nodes with the label, and how
 /// many end there. The empty type stands for any type. A pair is included if the query can name its label or its type.
-fn patterns<'a>(graph: &'a Graph, labels: u32, types: u32, words: &Words<'_>) -> PatternDegrees<'a> {
+fn patterns<'a>(graph: &'a Graph, labels: u32, types: u32, words: &QueryWords<'_>) -> PatternDegrees<'a> {
     let mut found = BTreeMap::new();
     if labels.saturating_mul(types.max(1)) > PATTERNS_MAX {
         return found;
     }
     let all: Vec<_> = (0..types).map(|id| TypeId(id as u16)).collect();
     let named: Vec<_> =
-        all.iter().copied().filter(|id| words.may_have(graph.relationship_type_name(*id))).collect();
+        all.iter().copied().filter(|id| words.may_contain(graph.relationship_type_name(*id))).collect();
     for label in (0..labels).map(|id| LabelId(id as u16)) {
-        let is_named = words.may_have(graph.label_name(label));
+        let is_named = words.may_contain(graph.label_name(label));
         let count = |type_id| {
-            let of = |side| graph.pattern_count(label, side, type_id);
-            (of(Direction::Outgoing), of(Direction::Incoming))
+            let degree = |side| graph.pattern_count(label, side, type_id);
+            (degree(Direction::Outgoing), degree(Direction::Incoming))
         };
         let mut by_type = BTreeMap::from([("", count(None))]);
         for &type_id in if is_named { &all } else { &named } {
@@ -205,15 +205,15 @@ fn key_names<'a>(graph: &'a Graph, keys: &[KeyId]) -> Vec<&'a str> {
 
 /// The words of a query, used to select the indexes and labels for its catalog. The planner cannot use any
 /// others, and serializing thousands takes longer than planning. None selects all.
-struct Words<'a> {
+struct QueryWords<'a> {
     text: &'a str,
     selected: Option<HashSet<&'a str>>,
 }
 
-impl<'a> Words<'a> {
+impl<'a> QueryWords<'a> {
     /// Returns the words of `text`. Unless the schema is large, all are selected, because the planner caches
     /// a catalog that does not change from one query to the next.
-    fn of(text: &'a str, is_large: bool) -> Self {
+    fn new(text: &'a str, is_large: bool) -> Self {
         // Names that are written with escapes are not among the words.
         let is_plain = !text.contains("\\u");
         Self {
@@ -227,7 +227,7 @@ impl<'a> Words<'a> {
     }
 
     /// Returns true if the query may contain this name. A name such as `Blood type` is several words of the text.
-    fn may_have(&self, name: &str) -> bool {
+    fn may_contain(&self, name: &str) -> bool {
         let Some(words) = &self.selected else { return true };
         // Any number of names can consist of the same words and different punctuation.
         let occurs = || {
@@ -252,13 +252,13 @@ mod tests {
     #[test]
     fn words_cover_every_name_in_a_query() {
         let text = "MATCH (n:Person&`Blood type`)-[:KNOWS]->(:Größe {`a-b`: 1}) RETURN n:`-x`";
-        let words = Words::of(text, true);
+        let words = QueryWords::new(text, true);
         for name in ["Person", "Blood type", "KNOWS", "Größe", "a-b", "-x", ""] {
-            assert!(words.may_have(name), "{name}");
+            assert!(words.may_contain(name), "{name}");
         }
         for name in ["Perso", "Persons", "knows", "Other", "Blood!type", "!?"] {
-            assert!(!words.may_have(name), "{name}");
+            assert!(!words.may_contain(name), "{name}");
         }
-        assert!(Words::of(text, false).may_have("Other"));
+        assert!(QueryWords::new(text, false).may_contain("Other"));
     }
 }

@@ -18,16 +18,17 @@ const GROWTH_FACTOR: usize = 3;
 /// The tenant charged for a compilation, and the caller's reservation.
 #[derive(Clone, Default)]
 pub struct CompileMemory {
-    pub(super) payer: Option<Arc<TenantMemory>>,
+    pub(super) tenant: Option<Arc<TenantMemory>>,
     reserved_bytes: usize,
 }
 
 impl CompileMemory {
-    pub(super) fn new(payer: Option<&Arc<TenantMemory>>, reserved_bytes: usize) -> Self {
-        Self { payer: payer.cloned(), reserved_bytes }
+    pub(super) fn new(tenant: Option<&Arc<TenantMemory>>, reserved_bytes: usize) -> Self {
+        Self { tenant: tenant.cloned(), reserved_bytes }
     }
 
-    /// Returns what a typical statement of this size needs. `tokens` is empty if they were not counted.
+    /// Estimates the memory to compile a typical statement of this size. `tokens` is empty if they were not
+    /// counted.
     pub(super) fn estimate(text: &str, tokens: &[usize], parameters: &[(Arc<str>, &str)]) -> usize {
         let tokens = if tokens.is_empty() { text.len() } else { tokens.len() } + parameters.len();
         // One wide character makes Python store a whole string with four bytes per character.
@@ -44,7 +45,7 @@ impl CompileMemory {
         let covered_bytes = self.reserved_bytes + WORKER_BYTES_FREE;
         let mut limit_bytes = covered_bytes;
         loop {
-            let _reserved = reserve(self.payer.as_ref(), limit_bytes - covered_bytes)?;
+            let _reserved = reserve(self.tenant.as_ref(), limit_bytes - covered_bytes)?;
             if let Some(done) = attempt(limit_bytes)? {
                 return Ok(done);
             }
@@ -60,10 +61,10 @@ impl CompileMemory {
 
 /// Reserves memory for one step of a compilation. Small amounts are free.
 pub(super) fn reserve(
-    payer: Option<&Arc<TenantMemory>>,
+    tenant: Option<&Arc<TenantMemory>>,
     bytes: usize,
 ) -> Result<Option<Reservation>, CompileError> {
-    payer
-        .map_or(Ok(None), |payer| payer.reserve_if_large(bytes))
+    tenant
+        .map_or(Ok(None), |tenant| tenant.reserve_if_large(bytes))
         .map_err(|error| CompileError::from_limit_error(&error))
 }

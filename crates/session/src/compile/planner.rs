@@ -84,7 +84,7 @@ struct RunningCompilation {
     is_quick: bool,
     is_urgent: bool,
     user: Option<Arc<str>>,
-    began: Instant,
+    started: Instant,
     /// The thread's CPU clock, if available.
     clock: Option<CpuClock>,
     is_interrupted: bool,
@@ -93,21 +93,21 @@ struct RunningCompilation {
 impl RunningCompilation {
     /// Returns whether the compilation was abandoned or exceeded the quick queue's budget.
     fn should_interrupt(&self) -> bool {
-        self.ticket.abandoned.is_raised() || (self.is_quick && !self.is_within_quick_time())
+        self.ticket.abandoned.is_raised() || (self.is_quick && !self.is_within_quick_budget())
     }
 
-    fn is_within_quick_time(&self) -> bool {
+    fn is_within_quick_budget(&self) -> bool {
         // Fall back to wall-clock time if CPU time is unavailable.
         let used = || self.clock.as_ref().and_then(CpuClock::used);
-        let passed = self.began.elapsed();
-        passed <= QUICK_CPU_MAX || used().unwrap_or(passed) <= QUICK_CPU_MAX
+        let elapsed = self.started.elapsed();
+        elapsed <= QUICK_CPU_MAX || used().unwrap_or(elapsed) <= QUICK_CPU_MAX
     }
 }
 
 #[derive(Default)]
 struct PlannerState {
     /// The number of the latest job.
-    numbers: u64,
+    last_number: u64,
     quick: VecDeque<CompileJob>,
     /// The slow queue, ordered by query length and then job number, shortest first.
     slow: BTreeMap<(usize, u64), CompileJob>,
@@ -129,12 +129,12 @@ impl PlannerState {
     }
 
     fn pop(&mut self, is_quick: bool) -> Option<CompileJob> {
-        let ordinary = self
+        let non_urgent = self
             .running
             .iter()
             .filter(|compilation| compilation.is_quick == is_quick && !compilation.is_urgent)
             .count();
-        let may_start = |job: &CompileJob| ordinary + 1 < THREADS_PER_QUEUE || is_urgent(&job.request);
+        let may_start = |job: &CompileJob| non_urgent + 1 < THREADS_PER_QUEUE || is_urgent(&job.request);
         if is_quick {
             return self.quick.remove(self.quick.iter().position(may_start)?);
         }
@@ -251,10 +251,10 @@ impl SharedPlanner {
                  queries share a plan"
             )));
         }
-        state.numbers += 1;
+        state.last_number += 1;
         let is_slow = request.input_bytes() > QUICK_TEXT_BYTES_MAX
             || (!state.slow_texts.is_empty() && state.slow_texts.contains(&hash(&request)));
-        let job = CompileJob { number: state.numbers, request, ticket, response };
+        let job = CompileJob { number: state.last_number, request, ticket, response };
         if is_slow {
             state.push_slow(job);
             self.slow.notify_one();
@@ -271,12 +271,12 @@ impl SharedPlanner {
             // Unwind-safe because the front end has no cross-query state that could be left inconsistent.
             let compiled = panics::contained(|| {
                 failpoints::hit(Failpoint::Planner);
-                decoded(self.compile(&job, is_quick), &job.request)
+                decode_plan(self.compile(&job, is_quick), &job.request)
             });
             let compiled = compiled.unwrap_or_else(|id| Err(CompileError::internal(panic_message(id))));
             let is_interrupted = self.end(job.number);
             if compiled.is_err() && is_interrupted && !job.ticket.abandoned.is_raised() {
-                self.compile_slowly(job);
+                self.requeue_as_slow(job);
                 continue;
             }
             // The caller may have stopped waiting.
@@ -308,14 +308,14 @@ impl SharedPlanner {
                 Some(job) => {
                     job.ticket.has_started.store(true, Ordering::Relaxed);
                     let (number, ticket) = (job.number, Arc::clone(&job.ticket));
-                    let began = Instant::now();
+                    let started = Instant::now();
                     state.running.push(RunningCompilation {
                         number,
                         ticket,
                         is_quick,
                         is_urgent: is_urgent(&job.request),
                         user: job.request.user.clone(),
-                        began,
+                        started,
                         clock,
                         is_interrupted: false,
                     });
@@ -341,11 +341,11 @@ impl SharedPlanner {
     }
 
     /// Moves a job to the slow queue.
-    fn compile_slowly(&self, mut job: CompileJob) {
+    fn requeue_as_slow(&self, mut job: CompileJob) {
         let mut state = self.lock();
         // Renumber the job so that a late interrupt cannot cancel the second attempt.
-        state.numbers += 1;
-        job.number = state.numbers;
+        state.last_number += 1;
+        job.number = state.last_number;
         if state.slow_texts.len() >= SLOW_TEXTS_MAX {
             state.slow_texts.clear();
         }
@@ -392,7 +392,7 @@ fn hash(request: &CompileRequest) -> u64 {
 }
 
 /// Decodes the front end's plan.
-fn decoded(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) -> CompileReply {
+fn decode_plan(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) -> CompileReply {
     let bytes = compiled?;
     let bytes_max = PLAN_BYTES_BASE + PLAN_BYTES_PER_TEXT_BYTE * request.text.len();
     if bytes.len() > bytes_max {
@@ -401,7 +401,7 @@ fn decoded(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) ->
         );
         return Err(CompileError::from_limit_error(&ExecError::memory_limit(reason)));
     }
-    let _reserved = reserve(request.memory.payer.as_ref(), bytes.len() * PLAN_BYTES_PER_BYTE)?;
+    let _reserved = reserve(request.memory.tenant.as_ref(), bytes.len() * PLAN_BYTES_PER_BYTE)?;
     failpoints::hit(Failpoint::Plan);
     match Plan::decode(&bytes) {
         Ok(plan) => Ok(Compiled { plan: Arc::new(plan), document: bytes.into() }),

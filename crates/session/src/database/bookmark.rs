@@ -31,11 +31,11 @@ fn parse_part(part: &str) -> Option<(&str, LogIndex)> {
 
 /// Returns the log index of a bookmark, or None if the text is not a bookmark of this database.
 pub fn parse_bookmark(database: &str, text: &str) -> Option<LogIndex> {
-    text.split(',').filter_map(parse_part).filter(|(of, _)| *of == database).map(|(_, index)| index).max()
+    text.split(',').filter_map(parse_part).filter(|(name, _)| *name == database).map(|(_, index)| index).max()
 }
 
 /// Returns whether a bookmark refers to a database with this name that is newer than this group.
-pub fn names_successor(text: &str, name: &str, group: GroupId) -> bool {
+pub fn has_newer_incarnation(text: &str, name: &str, group: GroupId) -> bool {
     let groups = text
         .split(',')
         .filter_map(|part| parse_part(part)?.0.strip_prefix(name)?.strip_prefix('/')?.parse().ok());
@@ -61,15 +61,19 @@ pub fn merge_bookmarks(texts: &[Arc<str>], except: Option<&str>) -> Option<Arc<s
     parts.sort_by_key(|(age, _)| *age);
     let (mut order, mut highest) = (Vec::new(), HashMap::new());
     for (_, (database, index)) in parts {
-        let known = highest.entry(database).or_insert_with(|| {
+        let entry = highest.entry(database).or_insert_with(|| {
             order.push(database);
             index
         });
-        *known = index.max(*known);
+        *entry = index.max(*entry);
     }
-    let kept = order.into_iter().take(BOOKMARK_DATABASES_MAX);
+    let recent = order.into_iter().take(BOOKMARK_DATABASES_MAX);
     Some(
-        kept.map(|database| write_bookmark(database, highest[database])).collect::<Vec<_>>().join(",").into(),
+        recent
+            .map(|database| write_bookmark(database, highest[database]))
+            .collect::<Vec<_>>()
+            .join(",")
+            .into(),
     )
 }
 

@@ -28,10 +28,10 @@ pub struct HistoricalGraphs {
 impl HistoricalGraphs {
     /// Returns a cached graph.
     pub fn find(&self, number: u64) -> Option<Arc<HistoricalGraph>> {
-        self.in_use.lock().get(&number)?.upgrade().inspect(|found| self.keep(found))
+        self.in_use.lock().get(&number)?.upgrade().inspect(|found| self.insert(found))
     }
 
-    pub(crate) fn keep(&self, graph: &Arc<HistoricalGraph>) {
+    pub(crate) fn insert(&self, graph: &Arc<HistoricalGraph>) {
         let replaced = self.last.lock().replace((Arc::clone(graph), Instant::now()));
         drop_in_background(replaced.filter(|(other, _)| !Arc::ptr_eq(other, graph)));
     }

@@ -1,7 +1,7 @@
 //! One database on one node: the log with the graph as its state machine, the writer, the plan cache and the
 //! read indexes. Node-wide state is in `node/mod.rs`.
 
-pub mod archived;
+pub mod archive_progress;
 pub(crate) mod bookmark;
 pub mod historical_graphs;
 
@@ -21,11 +21,11 @@ use samyama_replica::state::{Published, ReplicaState};
 use samyama_replica::submit::key_allocator::KeyAllocator;
 use samyama_replica::writer::{JobResponse, LockSettings, ProposalLog, WriterHandle, WriterLimits};
 
-use self::archived::Archived;
+use self::archive_progress::ArchiveProgress;
 use self::historical_graphs::HistoricalGraphs;
 use crate::compile::plan_cache::PlanCache;
 use crate::compile::planner::Planner;
-use crate::limits::{RETAINED_BYTES_MAX, RETAINED_PARTS};
+use crate::limits::{RETAINED_BYTES_MAX, RETAINED_DIVISOR};
 use crate::memory::MemoryManager;
 
 /// The identifiers of a database. See [`Database`] for the fields.
@@ -51,7 +51,7 @@ pub struct Database {
     pub commits: Arc<CommitMetrics>,
     /// Allocates keys for forwarded writes.
     pub forward_keys: Arc<KeyAllocator>,
-    pub archived: Archived,
+    pub archived: ArchiveProgress,
     pub(crate) time_travel: HistoricalGraphs,
     /// See [`crate::run::relay::leader_state`]. A task owns it until that leadership ends.
     pub(crate) leader_state: Mutex<Option<(Leadership, Weak<dyn Any + Send + Sync>)>>,
@@ -77,13 +77,13 @@ impl Database {
         config: &Config,
         memory: &MemoryManager,
     ) -> Arc<Self> {
-        let retained_bytes_max = (memory.bytes_max / RETAINED_PARTS).min(RETAINED_BYTES_MAX) as usize;
+        let retained_bytes_max = (memory.bytes_max / RETAINED_DIVISOR).min(RETAINED_BYTES_MAX) as usize;
         let commits = Arc::new(CommitMetrics::default());
         let log = Arc::new(Measured::new(raft.clone(), Arc::clone(&commits)));
         let composite = if group == NO_GROUP { name } else { "" };
         let plans = PlanCache::new(
             planner,
-            config.limits.plan_cache_bytes_max.min((memory.bytes_max / RETAINED_PARTS) as usize),
+            config.limits.plan_cache_bytes_max.min((memory.bytes_max / RETAINED_DIVISOR) as usize),
             composite,
         );
         let timeout = |ms| (ms > 0).then(|| Duration::from_millis(ms));
@@ -96,7 +96,7 @@ impl Database {
                 validation_log_bytes_max: config
                     .limits
                     .validation_log_bytes_max
-                    .min((2 * (memory.bytes_max / RETAINED_PARTS)) as usize),
+                    .min((2 * (memory.bytes_max / RETAINED_DIVISOR)) as usize),
             },
             uncommitted_bytes_max: config.limits.uncommitted_bytes_max,
             entity_id_min: config.storage.entity_id_min,
@@ -112,7 +112,7 @@ impl Database {
             plans,
             commits,
             forward_keys: KeyAllocator::new(config.node.id, Arc::clone(&replica)),
-            archived: Archived::default(),
+            archived: ArchiveProgress::default(),
             time_travel: HistoricalGraphs::default(),
             leader_state: Mutex::default(),
             last_read_index: Mutex::default(),
@@ -237,12 +237,12 @@ fn read_index(
     replica: Arc<ReplicaState>,
 ) -> impl Fn(Duration) -> Boxed<Result<LogIndex, ReadError>> {
     move |timeout| {
-        let (asking, replica) = (raft.read_index(timeout), Arc::clone(&replica));
+        let (request, replica) = (raft.read_index(timeout), Arc::clone(&replica));
         Box::pin(async move {
             tokio::select! {
                 biased;
                 () = replica.closed() => Err(ReadError::Timeout),
-                response = asking => response,
+                response = request => response,
             }
         })
     }

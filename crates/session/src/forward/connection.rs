@@ -13,7 +13,7 @@ use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::submit::key_allocator::ForwardMetadata;
 use tokio::time::timeout;
 
-use super::seen::{RecordDigest, RecordRelay};
+use super::digest::{RecordDigest, RecordRelay};
 use super::{PeerClient, PoolKey};
 use crate::database::bookmark::parse_bookmark;
 use crate::failures::{from_exec_error, unknown};
@@ -35,7 +35,7 @@ pub enum ForwardError {
     /// The request cannot be encoded as a message. Nothing was sent.
     Invalid(Failure),
     /// The records differ from those already sent to the client.
-    Differs,
+    ReplayMismatch,
     /// COMMIT succeeded, but its bookmark is for an unexpected database. The key is not in the expected
     /// database's log, so a lookup would wrongly allow a retry.
     CommittedElsewhere,
@@ -51,7 +51,7 @@ impl ForwardError {
             | ForwardError::Invalid(failure)
             | ForwardError::NoMemory(failure) => failure,
             ForwardError::Lost(reason) => unreachable(node, &reason),
-            ForwardError::Differs => unreachable(node, "the replay returned a different result"),
+            ForwardError::ReplayMismatch => unreachable(node, "the replay returned a different result"),
             ForwardError::CommittedElsewhere => unknown(),
         }
     }
@@ -134,13 +134,13 @@ impl ForwardConnection {
 
     /// Returns the options with the database name replaced by its bookmark prefix. The name may have been
     /// reused on the other member, and a replayed transaction would then commit to the wrong database.
-    fn addressed(&self, options: &TransactionOptions) -> TransactionOptions {
+    fn qualify_database(&self, options: &TransactionOptions) -> TransactionOptions {
         TransactionOptions { database: Some(Arc::clone(&self.bookmark_prefix)), ..options.clone() }
     }
 
     /// Buffers BEGIN until the next request that awaits a response.
     pub fn begin(&mut self, options: &TransactionOptions) -> Result<(), ForwardError> {
-        self.client.send_begin(&self.addressed(options)).map_err(invalid)?;
+        self.client.send_begin(&self.qualify_database(options)).map_err(invalid)?;
         self.pending_responses.push_back(PendingResponse::Begin);
         Ok(())
     }
@@ -153,7 +153,7 @@ impl ForwardConnection {
         parameters: &Map,
         options: Option<&TransactionOptions>,
     ) -> Result<(), ForwardError> {
-        let options = options.map(|options| self.addressed(options));
+        let options = options.map(|options| self.qualify_database(options));
         let written =
             self.client.send_run_within(&mut self.request_memory, query, parameters, options.as_ref());
         if self.request_memory.is_exhausted() {
@@ -188,12 +188,13 @@ impl ForwardConnection {
         let mut relay = RecordRelay::new(records, *seen, delivered);
         loop {
             let mut reserved = Vec::new();
-            let may_hold = |bytes: usize| {
+            let try_reserve = |bytes: usize| {
                 (reserved.len()..bytes * RECORD_COPIES / RESERVED_STEP_BYTES)
                     .all(|_| self.memory.reserve(RESERVED_STEP_BYTES).map(|step| reserved.push(step)).is_ok())
             };
             let response =
-                await_response(self.client.response_within(may_hold), &mut self.leader, self.key.node).await;
+                await_response(self.client.response_within(try_reserve), &mut self.leader, self.key.node)
+                    .await;
             let response = response.map_err(|error| match error {
                 ClientError::NoMemory => {
                     ForwardError::NoMemory(from_exec_error(&self.memory.rejection(), false))
@@ -205,7 +206,7 @@ impl ForwardConnection {
                 Response::Success(summary) => {
                     *seen = relay.seen;
                     if relay.differs || (!discard && seen.count < delivered.count) {
-                        return Err(ForwardError::Differs);
+                        return Err(ForwardError::ReplayMismatch);
                     }
                     self.state = ExchangeState::Ready;
                     if matches!(summary.get("has_more"), Some(Value::Boolean(true))) {
@@ -217,7 +218,7 @@ impl ForwardConnection {
                 Response::Ignored => return Err(protocol_error()),
             }
             if relay.differs {
-                return Err(ForwardError::Differs);
+                return Err(ForwardError::ReplayMismatch);
             }
             let flushed = relay.flush_if_full().await;
             // Record the progress in case the connection breaks.
@@ -360,7 +361,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bookmark_that_cannot_be_read_is_not_index_0() {
+    fn an_invalid_bookmark_is_not_index_0() {
         let response = |bookmark: Value| Map::from_pairs([("bookmark".into(), bookmark)]);
         assert!(matches!(committed_at(&response("samyama:films:7".into()), "films"), Ok(7)));
         for other in [Value::Null, "samyama:books:7".into(), "FB:kcwQ".into()] {

@@ -3,11 +3,11 @@
 //! The follower acts as a client of the leader. It opens or reuses a Bolt connection with its own client's
 //! protocol version, sends the statement with the client's options, and relays the records unchanged.
 //! Requests carry a key (`samyama_replica::keys`), so they can be retried after a lost response.
-//! `crates/replica/src/submit/key_allocator.rs` allocates the keys, and `seen.rs` tracks what the client has
+//! `crates/replica/src/submit/key_allocator.rs` allocates the keys, and `digest.rs` tracks what the client has
 //! received. The session (`crate::run`) handles failover.
 
 mod connection;
-mod seen;
+mod digest;
 pub mod zones;
 
 use std::collections::{HashMap, VecDeque};
@@ -34,7 +34,7 @@ use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
 
 pub use self::connection::{ForwardConnection, ForwardError};
-pub use self::seen::RecordDigest;
+pub use self::digest::RecordDigest;
 
 /// Returns the credentials that assert the client's identity to the leader, which trusts them.
 fn credentials(principal: &Principal) -> Auth {
@@ -103,7 +103,7 @@ impl Forwarder {
             .pool
             .lock()
             .get_mut(&node)
-            .and_then(|idle| idle.remove(idle.iter().rposition(|(_, of)| *of == key)?));
+            .and_then(|idle| idle.remove(idle.iter().rposition(|(_, pooled_key)| *pooled_key == key)?));
         if let Some((client, _)) = idle {
             return Ok(ForwardConnection::new(client, key, bookmark_prefix, leader, memory));
         }
@@ -147,10 +147,10 @@ impl Forwarder {
         );
         let connect_timeout = self.connect_timeout;
         let connecting = async move {
-            let turn = timeout(FORWARD_READ_TIMEOUT, queue.acquire()).await?;
+            let permit = timeout(FORWARD_READ_TIMEOUT, queue.acquire()).await?;
             let stream = raft.open_stream(node, connect_timeout).await;
             // A busy leader is slow to log in ordinary users.
-            drop(turn);
+            drop(permit);
             timeout(FORWARD_READ_TIMEOUT, async { PeerClient::connect(stream?, &introduction).await }).await
         };
         match scoped_task::run_on(&Handle::current(), Box::pin(connecting)).await {

@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_named_zone_has_the_offset_of_its_season() {
+    fn named_zones_observe_daylight_saving_time() {
         let (winter, summer) = (1_700_000_000, 1_720_000_000);
         assert_eq!(BundledZones.offset_at_instant("Europe/Stockholm", winter), Some(3_600));
         assert_eq!(BundledZones.offset_at_instant("Europe/Stockholm", summer), Some(7_200));

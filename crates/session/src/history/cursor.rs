@@ -13,7 +13,7 @@ use crate::database::Database;
 use crate::node::NodeContext;
 
 const VERSION: u8 = 1;
-/// Stands for all changes of a transaction.
+/// The sentinel for all changes of a transaction.
 const ALL: u32 = u32::MAX;
 const NUMBER_MAX: u64 = i64::MAX.cast_unsigned();
 
@@ -22,7 +22,7 @@ const NUMBER_MAX: u64 = i64::MAX.cast_unsigned();
 pub struct Source(u32);
 
 impl Source {
-    pub fn of(node_context: &NodeContext, database: &Database) -> Self {
+    pub fn new(node_context: &NodeContext, database: &Database) -> Self {
         let name = format!("{}/{}/{}", node_context.system().uuid, database.group, database.uuid);
         Self(crc32c::crc32c(name.as_bytes()))
     }
@@ -54,7 +54,7 @@ impl Cursor {
         self.number + u64::from(self.seen == ALL)
     }
 
-    pub fn fits(&self, position: Position) -> bool {
+    pub fn matches(&self, position: Position) -> bool {
         self.check == position.fingerprint as u32
     }
 

@@ -48,9 +48,9 @@ impl Names<'_> {
 
     fn node(&self, NodeIdentity { id, labels, keys }: &NodeIdentity) -> Map {
         let by_label = labels.iter().filter_map(|label| {
-            let mut own = keys.iter().filter(|(kind, _)| *kind == EntityKind::Node(*label)).peekable();
-            own.peek()?;
-            Some((Arc::clone(self.graph.label_name(*label)), self.key_values(own)))
+            let mut matching = keys.iter().filter(|(kind, _)| *kind == EntityKind::Node(*label)).peekable();
+            matching.peek()?;
+            Some((Arc::clone(self.graph.label_name(*label)), self.key_values(matching)))
         });
         map_of([
             ("elementId", element_id(&Value::Node(*id), self.uuid).unwrap_or_default()),

@@ -14,7 +14,7 @@ pub(crate) mod time_travel;
 
 use samyama_graph::{DateTime, Value, Zone};
 
-/// Returns microseconds since 1970 as a date-time in UTC. 0 stands for no time, and becomes null.
+/// Converts Unix microseconds to a UTC date-time, and 0 to null.
 pub(crate) fn time_value(time_us: u64) -> Value {
     let (seconds, nanoseconds) = ((time_us / 1_000_000).cast_signed(), (time_us % 1_000_000) as u32 * 1_000);
     if time_us == 0 {

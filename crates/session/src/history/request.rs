@@ -27,7 +27,7 @@ pub enum PointInTime {
 impl PointInTime {
     /// Reads a transaction number, a date-time, or either as a string. A time needs its offset, because a client and a server rarely
     /// agree on a zone.
-    pub fn of(value: &Value) -> Option<Self> {
+    pub fn from_value(value: &Value) -> Option<Self> {
         match value {
             Value::Integer(number) => u64::try_from(*number).ok().map(Self::Transaction),
             Value::DateTime(time) => Some(Self::Time(microseconds(
@@ -37,7 +37,7 @@ impl PointInTime {
                 text.parse().ok().map(Self::Transaction)
             }
             Value::String(text) if text.split_once('T')?.1.contains(['Z', '+', '-', '[']) => {
-                Self::of(&parse_temporal("datetime", text, None).ok()?)
+                Self::from_value(&parse_temporal("datetime", text, None).ok()?)
             }
             _ => None,
         }
@@ -60,11 +60,12 @@ pub enum HistoryRequest {
 }
 
 impl HistoryRequest {
-    pub fn of(metadata: &Map) -> Result<Option<Arc<Self>>, Failure> {
+    pub fn from_metadata(metadata: &Map) -> Result<Option<Arc<Self>>, Failure> {
         let request = match [AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY].map(|key| metadata.get(key)) {
             [None, None, None] => return Ok(None),
             [Some(point_in_time), None, None] => Self::AsOf(
-                PointInTime::of(point_in_time).ok_or_else(|| invalid(PointInTime::rejection(AS_OF_KEY)))?,
+                PointInTime::from_value(point_in_time)
+                    .ok_or_else(|| invalid(PointInTime::rejection(AS_OF_KEY)))?,
                 OnceLock::new(),
             ),
             [None, Some(Value::String(cursor)), Some(Value::Integer(ms @ 0..))]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use samyama_base::clock::{microseconds, now_ns};
 use samyama_config::Config;
 
-use crate::limits::{HISTORY_PARTS, HISTORY_PARTS_WHEN_FULL};
+use crate::limits::{HISTORY_DIVISOR, HISTORY_DIVISOR_WHEN_FULL};
 use crate::memory::MemoryManager;
 use crate::node::NodeContext;
 
@@ -16,7 +16,7 @@ const FULL_BELOW_PERCENT: u64 = 2;
 
 /// Returns the limit of one history.
 pub fn bytes_max(config: &Config, memory: &MemoryManager) -> usize {
-    config.history.bytes_max.min(memory.bytes_max / HISTORY_PARTS) as usize
+    config.history.bytes_max.min(memory.bytes_max / HISTORY_DIVISOR) as usize
 }
 
 /// Runs until the node stops.
@@ -37,14 +37,14 @@ pub async fn limit_histories(node_context: Arc<NodeContext>, retention: Duration
             histories.push(Arc::clone(&database.replica.history));
         }
         let is_full = memory.headroom() < (memory.bytes_max / 100 * FULL_BELOW_PERCENT).cast_signed();
-        let mut left =
-            (memory.bytes_max / if is_full { HISTORY_PARTS_WHEN_FULL } else { HISTORY_PARTS }) as usize;
-        // Each gets an equal part of what the shorter ones have left over (max-min fairness).
+        let mut budget =
+            (memory.bytes_max / if is_full { HISTORY_DIVISOR_WHEN_FULL } else { HISTORY_DIVISOR }) as usize;
+        // Divide the budget by max-min fairness, shortest history first.
         histories.sort_by_cached_key(|history| history.lock().bytes());
         for (done, history) in histories.iter().enumerate() {
             let mut history = history.lock();
-            history.shrink_to(left / (histories.len() - done));
-            left -= history.bytes();
+            history.shrink_to(budget / (histories.len() - done));
+            budget -= history.bytes();
         }
     }
 }

@@ -20,17 +20,21 @@ pub struct Selectors(Vec<Arc<Map>>);
 impl Selectors {
     pub fn parse(list: &[Value]) -> Result<Self, ExecError> {
         if list.iter().map(value_bytes).sum::<usize>() > SELECTORS_BYTES_MAX {
-            return Err(rejected(&format!("selectors are limited to {SELECTORS_BYTES_MAX} bytes in total")));
+            return Err(invalid_selector(&format!(
+                "selectors are limited to {SELECTORS_BYTES_MAX} bytes in total"
+            )));
         }
         let parse = |selector: &Value| {
-            let Value::Map(selector) = selector else { return Err(rejected("a selector must be a map")) };
-            let own: &[&str] = match text(selector.get("select")) {
+            let Value::Map(selector) = selector else {
+                return Err(invalid_selector("a selector must be a map"));
+            };
+            let fields: &[&str] = match text(selector.get("select")) {
                 Some("e") => &[],
                 Some("n") => &FOR_NODES,
                 Some("r") => &FOR_RELATIONSHIPS,
-                _ => return Err(rejected("`select` is 'e', 'n' or 'r'")),
+                _ => return Err(invalid_selector("`select` is 'e', 'n' or 'r'")),
             };
-            check_fields(selector, &[&FOR_ALL, own].concat()).map(|()| Arc::clone(selector))
+            check_fields(selector, &[&FOR_ALL, fields].concat()).map(|()| Arc::clone(selector))
         };
         list.iter().map(parse).collect::<Result<_, _>>().map(Self)
     }
@@ -39,18 +43,18 @@ impl Selectors {
         self.0.len()
     }
 
-    pub fn want(&self, event: &Map, metadata: &Map) -> bool {
+    pub fn matches(&self, event: &Map, metadata: &Map) -> bool {
         self.0.is_empty() || self.0.iter().any(|selector| matches_selector(event, metadata, selector))
     }
 }
 
-fn check_fields(selector: &Map, known: &[&str]) -> Result<(), ExecError> {
+fn check_fields(selector: &Map, allowed: &[&str]) -> Result<(), ExecError> {
     for (name, value) in selector.iter() {
         let (fits, expected) = match &**name {
-            _ if !known.contains(&&**name) => {
-                return Err(rejected(&format!(
+            _ if !allowed.contains(&&**name) => {
+                return Err(invalid_selector(&format!(
                     "unknown field `{name:.64}`; valid fields are {}",
-                    known.join(", ")
+                    allowed.join(", ")
                 )));
             }
             "operation" => (matches!(text(Some(value)), Some("c" | "u" | "d")), "'c', 'u' or 'd'"),
@@ -68,39 +72,41 @@ fn check_fields(selector: &Map, known: &[&str]) -> Result<(), ExecError> {
             _ => (matches!(value, Value::String(_)), "a string"),
         };
         if !fits {
-            return Err(rejected(&format!("`{name}` must be {expected}")));
+            return Err(invalid_selector(&format!("`{name}` must be {expected}")));
         }
     }
     Ok(())
 }
 
-fn rejected(reason: &str) -> ExecError {
+fn invalid_selector(reason: &str) -> ExecError {
     ExecError::argument_error("InvalidArgumentValue", format!("Invalid db.cdc.query selector: {reason}."))
 }
 
 /// `event` can also be an endpoint of a relationship event.
 fn matches_selector(event: &Map, metadata: &Map, selector: &Map) -> bool {
-    selector.iter().all(|(name, wanted)| match &**name {
+    selector.iter().all(|(name, expected)| match &**name {
         "select" => {
-            text(Some(wanted)) == Some("e")
-                || event.get("eventType").is_none_or(|kind| identical(kind, wanted))
+            text(Some(expected)) == Some("e")
+                || event.get("eventType").is_none_or(|kind| identical(kind, expected))
         }
         "authenticatedUser" | "executingUser" => {
-            metadata.get(name).is_some_and(|user| identical(user, wanted))
+            metadata.get(name).is_some_and(|user| identical(user, expected))
         }
-        "txMetadata" => includes(metadata.get(name), wanted),
+        "txMetadata" => includes(metadata.get(name), expected),
         "start" | "end" => map(event.get(name))
-            .zip(map(Some(wanted)))
-            .is_some_and(|(node, wanted)| matches_selector(node, metadata, wanted)),
+            .zip(map(Some(expected)))
+            .is_some_and(|(node, expected)| matches_selector(node, metadata, expected)),
         "key" => {
             let keys = match event.get("keys") {
-                Some(Value::Map(by_label)) => by_label.iter().flat_map(|(_, own)| list(Some(own))).collect(),
-                own => list(own).iter().collect::<Vec<_>>(),
+                Some(Value::Map(by_label)) => {
+                    by_label.iter().flat_map(|(_, actual)| list(Some(actual))).collect()
+                }
+                actual => list(actual).iter().collect::<Vec<_>>(),
             };
             // The fields may come from several constraints.
             let has =
                 |(name, value): (&Arc<str>, &Value)| keys.iter().any(|key| has_entry(Some(key), name, value));
-            map(Some(wanted)).is_some_and(|wanted| wanted.iter().all(has))
+            map(Some(expected)).is_some_and(|expected| expected.iter().all(has))
         }
         "labels" => {
             let owners = [Some(event), state(event, "after")];
@@ -108,24 +114,25 @@ fn matches_selector(event: &Map, metadata: &Map, selector: &Map) -> bool {
                 owners
                     .iter()
                     .flatten()
-                    .any(|entry| list(entry.get("labels")).iter().any(|own| identical(own, label)))
+                    .any(|entry| list(entry.get("labels")).iter().any(|actual| identical(actual, label)))
             };
-            list(Some(wanted)).iter().all(has)
+            list(Some(expected)).iter().all(has)
         }
-        "changesTo" => list(Some(wanted)).iter().all(|key| {
+        "changesTo" => list(Some(expected)).iter().all(|key| {
             let value = |side| map(state(event, side)?.get("properties"))?.get(text(Some(key))?);
             !identical(value("before").unwrap_or(&Value::Null), value("after").unwrap_or(&Value::Null))
         }),
-        _ => event.get(name).is_some_and(|own| identical(own, wanted)),
+        _ => event.get(name).is_some_and(|actual| identical(actual, expected)),
     })
 }
 
-fn includes(own: Option<&Value>, wanted: &Value) -> bool {
-    map(Some(wanted)).is_some_and(|wanted| wanted.iter().all(|(name, value)| has_entry(own, name, value)))
+fn includes(actual: Option<&Value>, expected: &Value) -> bool {
+    map(Some(expected))
+        .is_some_and(|expected| expected.iter().all(|(name, value)| has_entry(actual, name, value)))
 }
 
-fn has_entry(own: Option<&Value>, name: &str, value: &Value) -> bool {
-    map(own).and_then(|own| own.get(name)).is_some_and(|own| equals(own, value) == Some(true))
+fn has_entry(actual: Option<&Value>, name: &str, value: &Value) -> bool {
+    map(actual).and_then(|actual| actual.get(name)).is_some_and(|actual| equals(actual, value) == Some(true))
 }
 
 fn state<'a>(event: &'a Map, side: &str) -> Option<&'a Map> {

@@ -39,7 +39,7 @@ pub fn is_applied(database: &Database, point_in_time: PointInTime) -> bool {
 }
 
 /// Returns the last transaction at a point in time. `current` is the reader's view.
-pub fn number_of(
+pub fn resolve_transaction(
     session: &SessionState,
     point_in_time: PointInTime,
     current: &Graph,
@@ -51,7 +51,7 @@ pub fn number_of(
             Err(unknown(format!("There is no transaction {number}: the last one is {last}.")))
         }
         PointInTime::Time(time_us) if time_us > microseconds(now_ns()) + CLOCK_SKEW_US_MAX => {
-            Err(unknown(format!("{} is in the future.", text_of(time_us))))
+            Err(unknown(format!("{} is in the future.", format_time(time_us))))
         }
         PointInTime::Time(time_us) => {
             let created_us = node_context
@@ -62,10 +62,10 @@ pub fn number_of(
             let history = database.replica.history.lock();
             match history.position_at(time_us) {
                 Some(position) if position.commit_us == 0 && time_us < created_us => {
-                    Err(unknown(format!("The database was created later, at {}.", text_of(created_us))))
+                    Err(unknown(format!("The database was created later, at {}.", format_time(created_us))))
                 }
                 Some(position) => Ok(position.number.min(last)),
-                None => Err(not_kept(&history)),
+                None => Err(history_expired(&history)),
             }
         }
     }
@@ -88,7 +88,7 @@ pub fn graph_at(
             return Ok(found);
         }
         if !limits.may_wait {
-            return Err(ExecError::budget_spent());
+            return Err(ExecError::budget_exceeded());
         }
         limits.check()?;
         if let Some(guard) =
@@ -105,7 +105,7 @@ pub fn graph_at(
     let later = nearest.as_ref().map_or(current, |nearest| &nearest.view);
     let built = Arc::new(untracked(|| build(session, number, later, limits))?);
     time_travel.in_use.lock().insert(number, Arc::downgrade(&built));
-    time_travel.keep(&built);
+    time_travel.insert(&built);
     Ok(built)
 }
 
@@ -117,18 +117,18 @@ fn build(
 ) -> Result<HistoricalGraph, ExecError> {
     let Database { replica, .. } = &*session.database;
     let history = replica.history.lock().clone();
-    let segments = history.segments_after(number, usize::MAX).ok_or_else(|| not_kept(&history))?;
+    let segments = history.segments_after(number, usize::MAX).ok_or_else(|| history_expired(&history))?;
     drop(history);
     let mut meter = Meter {
         memory: session.memory.as_ref(),
-        begun: balance_bytes(),
+        baseline: balance_bytes(),
         checked: (0, 0),
         charge: None,
-        ahead: None,
+        reservation: None,
     };
     let step = |graph: &Graph, inverse: &Effect| meter.step(graph.index_growth_bytes(inverse), limits);
     let view = graph_before(later, &segments, step).map_err(|error| match error {
-        TimeTravelError::TooLarge(large) => gone(format!(
+        TimeTravelError::TooLarge(large) => not_retained(format!(
             "Transaction {large} was too large for the history to retain its old values (history.bytes_max, \
              limits.memory_bytes_max), so no earlier state can be read."
         )),
@@ -145,33 +145,33 @@ fn build(
 struct Meter<'a> {
     memory: Option<&'a Arc<TenantMemory>>,
     /// This thread's net allocation at the start.
-    begun: isize,
+    baseline: isize,
     /// The effects since the last check, and the bytes at that check.
     checked: (u32, isize),
     charge: Option<Charge>,
     /// Memory reserved for the effects up to the next check.
-    ahead: Option<Reservation>,
+    reservation: Option<Reservation>,
 }
 
 impl Meter<'_> {
     fn step(&mut self, index_bytes: usize, limits: &WaitLimits) -> Result<(), ExecError> {
         self.checked.0 += 1;
-        let grown = (balance_bytes() - self.begun - self.checked.1).saturating_add_unsigned(index_bytes);
+        let grown = (balance_bytes() - self.baseline - self.checked.1).saturating_add_unsigned(index_bytes);
         if self.checked.0 >= STEP.0 || grown >= STEP.1 { self.check(index_bytes, limits) } else { Ok(()) }
     }
 
     fn check(&mut self, index_bytes: usize, limits: &WaitLimits) -> Result<(), ExecError> {
-        self.checked = (0, balance_bytes() - self.begun);
-        (self.charge, self.ahead) = (None, None);
+        self.checked = (0, balance_bytes() - self.baseline);
+        (self.charge, self.reservation) = (None, None);
         if let Some(memory) = self.memory {
             self.charge = Some(memory.charge(self.checked.1.max(0).unsigned_abs())?);
-            self.ahead = Some(memory.reserve(STEP.1.unsigned_abs() + index_bytes)?);
+            self.reservation = Some(memory.reserve(STEP.1.unsigned_abs() + index_bytes)?);
         }
         limits.check()
     }
 }
 
-fn text_of(time_us: u64) -> String {
+fn format_time(time_us: u64) -> String {
     to_text(&time_value(time_us))
 }
 
@@ -179,15 +179,17 @@ fn unknown(message: String) -> ExecError {
     ExecError::argument_error("InvalidArgumentValue", message)
 }
 
-pub fn gone(what: String) -> ExecError {
-    let message = format!("{what} Use `samyama restore --until` for point-in-time recovery from an archive.");
+pub fn not_retained(reason: String) -> ExecError {
+    let message =
+        format!("{reason} Use `samyama restore --until` for point-in-time recovery from an archive.");
     ExecError::database_error(codes::HISTORY_NOT_RETAINED, gql::HISTORY_NOT_RETAINED, message)
 }
 
-pub fn not_kept(history: &History) -> ExecError {
+pub fn history_expired(history: &History) -> ExecError {
     let base = history.base();
-    let time = if base.commit_us == 0 { String::new() } else { format!(", at {}", text_of(base.commit_us)) };
-    gone(format!(
+    let time =
+        if base.commit_us == 0 { String::new() } else { format!(", at {}", format_time(base.commit_us)) };
+    not_retained(format!(
         "That point in time is no longer retained: the history begins after transaction {}{time} \
          (history.retention_ms, history.bytes_max).",
         base.number

@@ -43,7 +43,7 @@ pub struct MemoryLimit {
     /// A human-readable name for the source of the limit.
     pub name: String,
     pub bytes: u64,
-    pub left_bytes: u64,
+    pub available_bytes: u64,
 }
 
 /// Returns the limits of the machine and of every cgroup containing this process.
@@ -55,8 +55,8 @@ pub fn memory_limits() -> Vec<MemoryLimit> {
 fn machine() -> Option<MemoryLimit> {
     let text = fs::read_to_string("/proc/meminfo").ok()?;
     let kib = |name| field(&text, name);
-    let (bytes, left_bytes) = (kib("MemTotal:")? * 1024, kib("MemAvailable:")? * 1024);
-    Some(MemoryLimit { name: "this machine".into(), bytes, left_bytes })
+    let (bytes, available_bytes) = (kib("MemTotal:")? * 1024, kib("MemAvailable:")? * 1024);
+    Some(MemoryLimit { name: "this machine".into(), bytes, available_bytes })
 }
 
 /// Returns the number after a name in lines such as `MemTotal:  24576 kB`.
@@ -70,17 +70,17 @@ fn field(text: &str, name: &str) -> Option<u64> {
 fn limited_groups(groups: &str) -> Vec<MemoryLimit> {
     let mut found = Vec::new();
     for version in &VERSIONS {
-        let own = groups.lines().find_map(|line| {
+        let cgroup = groups.lines().find_map(|line| {
             let (_, rest) = line.split_once(':')?;
             let (controllers, path) = rest.split_once(':')?;
             controllers.split(',').any(|name| name == version.controllers).then_some(path)
         });
-        let Some(own) = own else { continue };
+        let Some(cgroup) = cgroup else { continue };
         for mount in version.mounts {
-            let own = own.trim_start_matches('/');
+            let cgroup = cgroup.trim_start_matches('/');
             // Inside a container the path may be the host's, in which case only the mount root exists.
             found.extend(
-                Path::new(own).ancestors().filter_map(|path| limit(version, Path::new(mount).join(path))),
+                Path::new(cgroup).ancestors().filter_map(|path| limit(version, Path::new(mount).join(path))),
             );
         }
     }
@@ -95,7 +95,7 @@ fn limit(version: &CgroupVersion, directory: PathBuf) -> Option<MemoryLimit> {
     let cached = cached.and_then(|text| field(&text, version.cached)).unwrap_or(0);
     let used = number(version.usage)?.saturating_sub(cached);
     let name = format!("the cgroup {}", directory.display());
-    Some(MemoryLimit { name, bytes, left_bytes: bytes.saturating_sub(used) })
+    Some(MemoryLimit { name, bytes, available_bytes: bytes.saturating_sub(used) })
 }
 
 /// The `statm` files of the worker processes whose memory counts toward this process.
@@ -142,11 +142,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_machine_has_more_than_this_process_uses() {
+    fn machine_memory_exceeds_process_usage() {
         let used = Meter::new().bytes();
         let memory_limits = memory_limits();
         assert!(
-            used > 100_000 && memory_limits[0].bytes > used && memory_limits[0].left_bytes > 0,
+            used > 100_000 && memory_limits[0].bytes > used && memory_limits[0].available_bytes > 0,
             "{used} {memory_limits:?}"
         );
     }
@@ -163,6 +163,6 @@ mod tests {
         }
         assert_eq!(limit(&VERSIONS[0], inner), None, "it has no limit of its own");
         let pod = limit(&VERSIONS[0], groups.path().join("pod")).expect("it has a limit");
-        assert_eq!((pod.bytes, pod.left_bytes), (4_000, 3_000));
+        assert_eq!((pod.bytes, pod.available_bytes), (4_000, 3_000));
     }
 }

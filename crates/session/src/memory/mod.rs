@@ -33,7 +33,7 @@ const DELETIONS_PERCENT: u64 = 70;
 const GROWTH_UNMEASURED_BYTES: usize = 1 << 20;
 const MEASURE_INTERVAL: Duration = Duration::from_millis(100);
 /// The allocator retains freed memory for a second. It is purged once per this many measurements.
-const RETURN_EVERY: u64 = 12;
+const MEASUREMENTS_PER_PURGE: u64 = 12;
 
 /// Above this share of the limit, freed memory is returned before a measurement, but at most once in `PURGE_INTERVAL`.
 const PURGE_PERCENT: u64 = 70;
@@ -50,38 +50,38 @@ struct Accounting {
     /// The last measured usage.
     resident: u64,
     /// Outstanding reservations.
-    taken: u64,
+    reserved: u64,
     /// Released memory that the allocator still holds.
-    returned: u64,
+    released: u64,
     /// An estimate of unreserved usage: the graph, log, caches and program.
-    rest: u64,
+    unreserved: u64,
 }
 
 impl Accounting {
     /// Records a measurement.
     ///
     /// Reserved memory may not be in use yet, and released memory may still be resident. A measurement
-    /// therefore only bounds `rest`, which is clamped to those bounds.
+    /// therefore only bounds `unreserved`, which is clamped to those bounds.
     fn measure(&mut self, resident: u64) {
-        self.returned = self.returned.saturating_sub(self.resident.saturating_sub(resident));
-        self.returned = self.returned.min(resident.saturating_sub(self.rest + self.taken));
+        self.released = self.released.saturating_sub(self.resident.saturating_sub(resident));
+        self.released = self.released.min(resident.saturating_sub(self.unreserved + self.reserved));
         self.resident = resident;
-        let least = resident.saturating_sub(self.taken + self.returned);
-        self.rest = self.rest.clamp(least, resident);
+        let lower_bound = resident.saturating_sub(self.reserved + self.released);
+        self.unreserved = self.unreserved.clamp(lower_bound, resident);
     }
 
     fn used(&self) -> u64 {
-        self.rest + self.taken
+        self.unreserved + self.reserved
     }
 
     fn take(&mut self, bytes: u64) {
-        self.taken += bytes;
-        self.returned = self.returned.saturating_sub(bytes);
+        self.reserved += bytes;
+        self.released = self.released.saturating_sub(bytes);
     }
 
     fn release(&mut self, bytes: u64) {
-        self.taken = self.taken.saturating_sub(bytes);
-        self.returned += bytes;
+        self.reserved = self.reserved.saturating_sub(bytes);
+        self.released += bytes;
     }
 }
 
@@ -107,7 +107,7 @@ pub struct MemoryManager {
 pub struct MemoryStats {
     pub bytes_max: u64,
     pub used_bytes: u64,
-    pub taken_bytes: u64,
+    pub reserved_bytes: u64,
     pub rejected: u64,
     pub growth_rejected: u64,
 }
@@ -115,8 +115,8 @@ pub struct MemoryStats {
 impl MemoryManager {
     /// A `bytes_max` of 0 derives the limit from the machine or container.
     pub fn new(bytes_max: u64) -> Arc<Self> {
-        let least = meter::memory_limits().into_iter().map(|limit| limit.bytes).min();
-        let bytes_max = match (bytes_max, least) {
+        let smallest = meter::memory_limits().into_iter().map(|limit| limit.bytes).min();
+        let bytes_max = match (bytes_max, smallest) {
             (0, None) => u64::MAX,
             (0, Some(bytes)) => bytes / 100 * SHARE_PERCENT,
             (set, _) => set,
@@ -133,7 +133,7 @@ impl MemoryManager {
             rejected: AtomicU64::new(0),
             growth_rejected: AtomicU64::new(0),
         };
-        manager.measured(|_| ());
+        manager.with_measurement(|_| ());
         Arc::new(manager)
     }
 
@@ -166,18 +166,18 @@ impl MemoryManager {
     }
 
     /// Takes a measurement, then gives access to the accounting state.
-    fn measured<T>(&self, look: impl FnOnce(&mut Accounting) -> T) -> T {
+    fn with_measurement<T>(&self, read: impl FnOnce(&mut Accounting) -> T) -> T {
         let mut stats = self.stats.lock();
         let mut resident = self.meter.bytes();
-        if resident + stats.taken > self.bytes_max / 100 * PURGE_PERCENT
+        if resident + stats.reserved > self.bytes_max / 100 * PURGE_PERCENT
             && self.purged_at.lock().elapsed() >= PURGE_INTERVAL
         {
             samyama_base::allocator::purge();
             (*self.purged_at.lock(), resident) = (Instant::now(), self.meter.bytes());
-            stats.returned = 0;
+            stats.released = 0;
         }
         stats.measure(resident);
-        let result = look(&mut stats);
+        let result = read(&mut stats);
         let headroom = self.growth_bytes_max().checked_signed_diff(stats.used()).unwrap_or(i64::MAX);
         self.headroom.store(headroom, Ordering::Relaxed);
         result
@@ -191,7 +191,7 @@ impl MemoryManager {
 
     /// Records the total number of nodes and relationships. `count` is only called under memory pressure.
     fn record_entity_count(&self, count: impl FnOnce() -> u64) {
-        if self.stats.lock().rest <= self.bytes_max / 100 * DELETIONS_PERCENT {
+        if self.stats.lock().unreserved <= self.bytes_max / 100 * DELETIONS_PERCENT {
             self.entities_peak.store(0, Ordering::Relaxed);
             return self.may_refill.store(false, Ordering::Relaxed);
         }
@@ -202,7 +202,7 @@ impl MemoryManager {
 
     /// Reserves `bytes`, or returns false if they are not available.
     pub fn take(&self, bytes: usize) -> bool {
-        self.measured(|stats| {
+        self.with_measurement(|stats| {
             let fits = stats.used().saturating_add(bytes as u64) <= self.bytes_max;
             if fits {
                 stats.take(bytes as u64);
@@ -212,7 +212,7 @@ impl MemoryManager {
     }
 
     /// Reserves `bytes` unconditionally.
-    pub(crate) fn overdraw(&self, bytes: usize) {
+    pub(crate) fn force_reserve(&self, bytes: usize) {
         self.stats.lock().take(bytes as u64);
     }
 
@@ -231,7 +231,7 @@ impl MemoryManager {
     }
 
     pub(crate) fn measure_headroom(&self) -> i64 {
-        self.measured(|_| ());
+        self.with_measurement(|_| ());
         self.headroom()
     }
 
@@ -241,24 +241,24 @@ impl MemoryManager {
             return true;
         }
         // The added data is already in use. Logging it needs the same amount again.
-        self.measured(|stats| stats.used().saturating_add(bytes as u64) <= self.growth_bytes_max())
+        self.with_measurement(|stats| stats.used().saturating_add(bytes as u64) <= self.growth_bytes_max())
     }
 
     pub(crate) fn record_growth_rejection(&self) {
         self.growth_rejected.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Counts a request that has failed for lack of memory.
+    /// Counts a request that failed for lack of memory.
     pub fn record_rejection(&self) {
         self.rejected.fetch_add(1, Ordering::Relaxed);
     }
 
     pub fn stats(&self) -> MemoryStats {
-        let (used_bytes, taken_bytes) = self.measured(|stats| (stats.used(), stats.taken));
+        let (used_bytes, reserved_bytes) = self.with_measurement(|stats| (stats.used(), stats.reserved));
         MemoryStats {
             bytes_max: self.bytes_max,
             used_bytes,
-            taken_bytes,
+            reserved_bytes,
             rejected: self.rejected.load(Ordering::Relaxed),
             growth_rejected: self.growth_rejected.load(Ordering::Relaxed),
         }
@@ -271,8 +271,8 @@ pub async fn run_measurements(manager: Weak<MemoryManager>) {
         tokio::time::sleep(MEASURE_INTERVAL).await;
         let Some(manager) = manager.upgrade() else { return };
         // Memory that the allocator has not released after a few seconds has been reused.
-        manager.measured(|stats| stats.returned -= stats.returned / 32);
-        if round.is_multiple_of(RETURN_EVERY) {
+        manager.with_measurement(|stats| stats.released -= stats.released / 32);
+        if round.is_multiple_of(MEASUREMENTS_PER_PURGE) {
             return_freed_memory();
         }
     }
@@ -326,7 +326,7 @@ mod tests {
         assert_eq!(stats.used(), 1_500);
         stats.release(500);
         stats.measure(1_000);
-        assert_eq!((stats.used(), stats.returned), (1_000, 0), "it has been returned");
+        assert_eq!((stats.used(), stats.released), (1_000, 0), "it has been returned");
     }
 
     #[test]

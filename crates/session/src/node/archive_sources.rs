@@ -25,7 +25,7 @@ pub struct ArchiveSource {
 }
 
 impl ArchiveSource {
-    pub fn of(database: &Database) -> Self {
+    pub fn new(database: &Database) -> Self {
         let now_us = microseconds(now_ns());
         Self {
             name: Arc::clone(&database.bookmark_prefix),
@@ -41,10 +41,10 @@ impl ArchiveSource {
 pub struct ClosedHistories(Mutex<Vec<(ArchiveSource, Instant)>>);
 
 impl ClosedHistories {
-    pub(super) fn keep(&self, database: &Database) {
+    pub(super) fn insert(&self, database: &Database) {
         let mut closed = self.0.lock();
         closed.retain(|(source, _)| source.group != database.group);
-        closed.push((ArchiveSource::of(database), Instant::now()));
+        closed.push((ArchiveSource::new(database), Instant::now()));
     }
 
     /// Evicts expired histories and returns the rest.

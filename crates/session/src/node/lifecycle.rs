@@ -21,7 +21,7 @@ pub struct Lifecycle {
     /// A thread may wait here while the process forks, which `parking_lot` does not survive (`docs/dependencies.md`).
     changed: Condvar,
     /// Becomes true before the serving runtime ends. Each thread in [`Lifecycle::unless_stopped`] holds a receiver.
-    runtime_ends: watch::Sender<bool>,
+    shutdown: watch::Sender<bool>,
 }
 
 impl Default for Lifecycle {
@@ -32,7 +32,7 @@ impl Default for Lifecycle {
             has_failed: AtomicBool::default(),
             ended: Mutex::default(),
             changed: Condvar::new(),
-            runtime_ends: watch::Sender::new(false),
+            shutdown: watch::Sender::new(false),
         }
     }
 }
@@ -51,11 +51,11 @@ impl Lifecycle {
     }
 
     /// Records the exit status and wakes all waiters. Only the first call has an effect.
-    pub fn end(&self, how: Result<(), Fatal>) {
+    pub fn end(&self, status: Result<(), Fatal>) {
         let mut ended = self.lock();
         if ended.is_none() {
-            self.has_failed.store(how.is_err(), Ordering::Release);
-            *ended = Some(how);
+            self.has_failed.store(status.is_err(), Ordering::Release);
+            *ended = Some(status);
         }
         drop(ended);
         self.changed.notify_all();
@@ -67,33 +67,33 @@ impl Lifecycle {
         Arc::new(move |reason| lifecycle.end(Err(reason)))
     }
 
-    /// Returns why the node has failed and must be stopped, or None if it has not failed.
+    /// Returns the node's fatal error, if any.
     pub fn failure(&self) -> Option<Fatal> {
         // Called for every statement, so the common case is lock-free.
         if !self.has_failed.load(Ordering::Acquire) {
             return None;
         }
-        self.lock().as_ref().and_then(|how| how.as_ref().err().cloned())
+        self.lock().as_ref().and_then(|status| status.as_ref().err().cloned())
     }
 
     /// Runs `work`, and returns None if the serving runtime is about to end. A future that a thread outside of that runtime
     /// blocks on needs this, because a timer panics if it is polled after its runtime has ended.
     pub async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let mut runtime_ends = self.runtime_ends.subscribe();
-        if *runtime_ends.borrow() {
+        let mut shutdown = self.shutdown.subscribe();
+        if *shutdown.borrow() {
             return None;
         }
         tokio::select! {
             biased;
             done = work => Some(done),
-            _ = runtime_ends.wait_for(|ends| *ends) => None,
+            _ = shutdown.wait_for(|ends| *ends) => None,
         }
     }
 
     /// Cancels every call of [`Lifecycle::unless_stopped`], and waits until they have returned.
     pub async fn stop_blocked_threads(&self) {
-        self.runtime_ends.send_replace(true);
-        self.runtime_ends.closed().await;
+        self.shutdown.send_replace(true);
+        self.shutdown.closed().await;
     }
 
     /// Waits up to `timeout` for the node to stop. Returns None if it is still running.

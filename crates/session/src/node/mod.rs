@@ -1,11 +1,11 @@
 //! Node-wide state shared by all databases: settings, sessions, threads and limits.
 
+pub(crate) mod advertised_address;
 pub mod archive_sources;
 pub mod databases;
 pub(crate) mod interrupt;
 pub mod lifecycle;
 pub mod old_views;
-pub(crate) mod own_address;
 pub mod procedures;
 pub mod resources;
 pub(crate) mod sessions;
@@ -29,11 +29,11 @@ use samyama_replica::catalog::{DatabaseRecord, SharedCatalog, SystemCatalog};
 use samyama_replica::engine::cores::CORES;
 use tokio::sync::futures::Notified;
 
+use self::advertised_address::AdvertisedAddress;
 use self::archive_sources::ClosedHistories;
 use self::databases::seeds::Seeds;
 use self::databases::{DatabaseLookup, OpenDatabases, placement};
 use self::lifecycle::Lifecycle;
-use self::own_address::OwnAddress;
 use self::procedures::{ProcedureRegistry, SessionProcedure};
 use self::sessions::SessionRegistry;
 use self::slow_statements::SlowStatements;
@@ -52,7 +52,7 @@ pub type Row = Vec<(&'static str, Value)>;
 pub struct NodeContext {
     pub settings: Settings,
     pub lifecycle: Arc<Lifecycle>,
-    /// The sessions of this node and what they run.
+    /// This node's sessions and their activity.
     pub registry: Arc<SessionRegistry>,
     /// The resources that the statements of all sessions share.
     pub resources: Resources,
@@ -93,7 +93,7 @@ pub struct Settings {
     pub query_timeout: Option<Duration>,
     pub query_memory_bytes_max: usize,
     /// The address at which clients reach this node.
-    pub own_address: OwnAddress,
+    pub advertised_address: AdvertisedAddress,
     /// Every setting with its value as a string, for SHOW SETTINGS.
     pub listed: Vec<(String, String)>,
     /// The edition of Neo4j that `dbms.components()` reports.
@@ -128,7 +128,7 @@ impl NodeContext {
                 read_timeout: Duration::from_millis(config.reads.timeout_ms),
                 query_timeout: (timeout_ms > 0).then(|| Duration::from_millis(timeout_ms)),
                 query_memory_bytes_max: config.limits.query_memory_bytes_max,
-                own_address: OwnAddress::new(config),
+                advertised_address: AdvertisedAddress::new(config),
                 listed: config.flat_settings.clone(),
                 edition: config.procedures.edition.clone(),
                 data_directory: raft.as_ref().and_then(RaftProcess::directory),
@@ -218,8 +218,8 @@ impl NodeContext {
     }
 
     /// Returns the members and the leader of a database that this node does not serve.
-    pub fn located(&self, record: &DatabaseRecord) -> RaftStatus {
-        placement::located(record, &self.system().raft.status(), &self.reports())
+    pub fn locate(&self, record: &DatabaseRecord) -> RaftStatus {
+        placement::locate(record, &self.system().raft.status(), &self.reports())
     }
 
     /// Returns all open databases, by name.
@@ -254,7 +254,7 @@ impl NodeContext {
     pub fn remove(&self, database: &Arc<Database>) {
         // An archiver reports on `system` even before it has seen this database.
         if !database.is_composite() && self.system().archived.has_reported() {
-            self.closed_histories.keep(database);
+            self.closed_histories.insert(database);
         }
         self.databases.remove(database);
     }
@@ -285,7 +285,7 @@ impl NodeContext {
         }
     }
 
-    /// Returns whether a member was rejected because it came back with a different disk.
+    /// Returns whether a member was rejected because it rejoined with a different disk.
     pub fn is_rejected(&self, member: MemberId) -> bool {
         self.raft.as_ref().is_some_and(|raft| raft.is_rejected(member))
     }
@@ -306,7 +306,7 @@ impl NodeContext {
         let Security { lease, audit, .. } = &self.security;
         tokio::join!(
             lease.maintain_lease(),
-            self.registry.follow_users(self.shared_catalog()),
+            self.registry.watch_users(self.shared_catalog()),
             audit.maintain()
         );
     }

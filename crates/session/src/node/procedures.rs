@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use samyama_exec::procedure::{Declaration, Procedure, ProcedureContext, ProcedureSource};
 use samyama_graph::Value;
-use samyama_procedures::native::{NativeDefinition, NativeProcedure, Opened};
+use samyama_procedures::native::{NativeDefinition, NativeProcedure, OpenResult};
 
 use super::resources::SessionState;
 
@@ -19,7 +19,7 @@ pub trait SessionProcedure: Send + Sync {
         arguments: &[Value],
         session: &Arc<SessionState>,
         context: &mut dyn ProcedureContext,
-    ) -> Opened;
+    ) -> OpenResult;
 }
 
 /// A procedure that needs only the graph.
@@ -30,12 +30,17 @@ impl<P: Procedure> SessionProcedure for Sessionless<P> {
         self.0.declaration()
     }
 
-    fn open(&self, arguments: &[Value], _: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+    fn open(
+        &self,
+        arguments: &[Value],
+        _: &Arc<SessionState>,
+        context: &mut dyn ProcedureContext,
+    ) -> OpenResult {
         self.0.open(arguments, context)
     }
 }
 
-type SessionOpenFn = fn(&[Value], &Arc<SessionState>, &mut dyn ProcedureContext) -> Opened;
+type SessionOpenFn = fn(&[Value], &Arc<SessionState>, &mut dyn ProcedureContext) -> OpenResult;
 
 pub type SessionNative = NativeDefinition<SessionOpenFn>;
 
@@ -49,7 +54,7 @@ impl SessionProcedure for NativeProcedure<SessionOpenFn> {
         arguments: &[Value],
         session: &Arc<SessionState>,
         context: &mut dyn ProcedureContext,
-    ) -> Opened {
+    ) -> OpenResult {
         self.function_for(arguments, context)?(arguments, session, context)
     }
 }
@@ -64,7 +69,7 @@ impl Procedure for BoundProcedure {
         self.procedure.declaration()
     }
 
-    fn open(&self, arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    fn open(&self, arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
         self.procedure.open(arguments, &self.session, context)
     }
 }
@@ -115,11 +120,12 @@ impl ProcedureRegistry {
     }
 }
 
-fn by_name(procedures: Vec<Arc<dyn SessionProcedure>>, taken: &ByName) -> Result<ByName, String> {
+fn by_name(procedures: Vec<Arc<dyn SessionProcedure>>, existing: &ByName) -> Result<ByName, String> {
     let mut found = ByName::new();
     for procedure in procedures {
         let name = procedure.declaration().name.clone();
-        if taken.contains_key(&name.to_lowercase()) || found.insert(name.to_lowercase(), procedure).is_some()
+        if existing.contains_key(&name.to_lowercase())
+            || found.insert(name.to_lowercase(), procedure).is_some()
         {
             return Err(format!("there is already a procedure with the name `{name}`"));
         }

@@ -14,7 +14,7 @@ use crate::compile::plan_cache::Prepared;
 use crate::database::Database;
 use crate::forward::Forwarder;
 use crate::node::NodeContext;
-use crate::node::sessions::OwnTransaction;
+use crate::node::sessions::CurrentTransaction;
 use crate::security::may_access;
 use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
@@ -26,14 +26,14 @@ const COMPILE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub struct SessionState {
     pub node_context: Arc<NodeContext>,
     pub database: Arc<Database>,
-    pub transaction: OwnTransaction,
+    pub transaction: CurrentTransaction,
     /// None for internal commands.
     pub memory: Option<Arc<TenantMemory>>,
     /// None for internal statements.
     pub client: Option<SessionClient>,
 }
 
-/// What a procedure needs to call another member on behalf of the client.
+/// The client state needed to call another member on its behalf.
 #[derive(Clone)]
 pub struct SessionClient {
     pub forwarder: Arc<Forwarder>,
@@ -108,7 +108,7 @@ impl QueryCompiler for SessionState {
             match replica.with_published(|published| plans.cached(text, parameters, &published.view)) {
                 Some(prepared) => prepared,
                 None if wait_limits.may_wait => self.compile_now(procedure, text, parameters, wait_limits)?,
-                None => return Err(ExecError::budget_spent()),
+                None => return Err(ExecError::budget_exceeded()),
             };
         let parameters = prepared.bind(parameters);
         Ok(CompiledText {

@@ -69,15 +69,15 @@ struct Current {
     queries: u64,
     /// How many results were open when the last one began. Each may keep a view.
     results_open: u64,
-    began_ns: i128,
+    started_ns: i128,
     metadata: Arc<Map>,
     parent_session: Option<i64>,
     is_explicit: bool,
     /// Whether an operator terminated it.
     is_terminated: bool,
-    /// What its commands have changed, for the audit log.
+    /// Its commands' changes, for the audit log.
     changes: Vec<AuditedChange>,
-    /// The arguments of the first call of [`OwnTransaction::fix_history_end`].
+    /// The arguments of the first call of [`CurrentTransaction::pin_history_end`].
     history_end: Option<(u64, u64)>,
 }
 
@@ -122,12 +122,12 @@ impl Drop for SessionRegistration {
 
 /// A session's open transaction, as exposed to procedures.
 #[derive(Clone, Default)]
-pub struct OwnTransaction {
+pub struct CurrentTransaction {
     session_id: Arc<AtomicI64>,
     current: Arc<Mutex<Option<Current>>>,
 }
 
-impl OwnTransaction {
+impl CurrentTransaction {
     /// Returns the client's session id. Parts of a composite query run in separate sessions but report their
     /// parent's id.
     pub fn client_session(&self) -> i64 {
@@ -155,7 +155,7 @@ impl OwnTransaction {
 
     /// Returns `end` as it was at the first call of this transaction. `seen` is the transaction number of its
     /// graph. An auto-commit statement that runs again on another graph starts over.
-    pub fn fix_history_end(&self, seen: u64, end: u64) -> u64 {
+    pub fn pin_history_end(&self, seen: u64, end: u64) -> u64 {
         let mut current = self.current.lock();
         let Some(Current { history_end, is_explicit, .. }) = current.as_mut() else { return end };
         history_end.take_if(|(before, _)| !*is_explicit && *before != seen);
@@ -168,11 +168,11 @@ impl OwnTransaction {
 
     /// # Errors
     /// The metadata would be too large.
-    pub fn add_metadata(&self, more: &Map) -> Result<(), Failure> {
+    pub fn add_metadata(&self, entries: &Map) -> Result<(), Failure> {
         if let Some(current) = self.current.lock().as_mut() {
-            check_metadata(more)?;
+            check_metadata(entries)?;
             let mut metadata = Map::clone(&current.metadata);
-            more.iter().for_each(|(key, value)| metadata.insert(Arc::clone(key), value.clone()));
+            entries.iter().for_each(|(key, value)| metadata.insert(Arc::clone(key), value.clone()));
             check_metadata(&metadata)?;
             current.metadata = Arc::new(metadata);
         }
@@ -197,8 +197,8 @@ impl SessionRegistration {
         self.activity.socket.as_deref()
     }
 
-    pub fn own_transaction(&self) -> OwnTransaction {
-        OwnTransaction {
+    pub fn transaction_handle(&self) -> CurrentTransaction {
+        CurrentTransaction {
             session_id: Arc::clone(&self.activity.id),
             current: Arc::clone(&self.activity.current),
         }
@@ -280,7 +280,7 @@ impl Current {
 
 impl SessionRegistry {
     /// Adds a session, which is listed until the returned value is dropped.
-    pub fn enter(
+    pub fn register(
         self: &Arc<Self>,
         info: Arc<ConnectionInfo>,
         interrupt: Arc<Interrupt>,
@@ -330,7 +330,7 @@ impl SessionRegistry {
             query,
             queries: 1,
             results_open: 0,
-            began_ns: now_ns(),
+            started_ns: now_ns(),
             metadata: metadata.cloned().unwrap_or_default(),
             parent_session: None,
             is_explicit,
@@ -346,7 +346,7 @@ impl SessionRegistry {
 
     /// Terminates the transactions and connections of dropped, suspended or renamed users. This only frees
     /// resources: their statements and commits are rejected regardless.
-    pub async fn follow_users(&self, catalog: &SharedCatalog) {
+    pub async fn watch_users(&self, catalog: &SharedCatalog) {
         let (mut changes, mut before) = (catalog.changes(), Arc::clone(&catalog.load()));
         while changes.changed().await.is_ok() {
             let now = Arc::clone(&catalog.load());
@@ -407,9 +407,9 @@ impl SessionRegistry {
                     .any(|candidate| matches!(candidate, Value::String(candidate) if **candidate == id));
             let in_seconds =
                 |ns: i128| ((ns / 1_000_000_000) as i64, (ns / 1_000_000 % 1_000) as u32 * 1_000_000);
-            let (seconds, nanoseconds) = in_seconds(current.began_ns);
+            let (seconds, nanoseconds) = in_seconds(current.started_ns);
             let start = Value::DateTime(DateTime { seconds, nanoseconds, zone: Zone::Offset(0) }.into());
-            let (seconds, nanoseconds) = in_seconds((now - current.began_ns).max(0));
+            let (seconds, nanoseconds) = in_seconds((now - current.started_ns).max(0));
             let elapsed = Duration { months: 0, days: 0, seconds, nanoseconds: nanoseconds as i32 };
             let row = vec![
                 ("database", Value::String(Arc::clone(&current.database))),
@@ -426,7 +426,7 @@ impl SessionRegistry {
                 ("outerTransactionId", "".into()),
                 ("parameters", Map::new().into()),
             ];
-            is_requested.then_some(((current.began_ns, current.number), row))
+            is_requested.then_some(((current.started_ns, current.number), row))
         };
         self.sessions().iter().filter_map(row).collect::<BTreeMap<_, _>>().into_values().collect()
     }
@@ -441,7 +441,7 @@ impl SessionRegistry {
                     transaction = current.id(),
                     user = session.principal.try_lock_for(LOCK_TIMEOUT).as_deref().map(Principal::name),
                     client = client_address(session),
-                    elapsed_ms = ((now_ns() - current.began_ns) / 1_000_000) as i64,
+                    elapsed_ms = ((now_ns() - current.started_ns) / 1_000_000) as i64,
                     query = redaction::redact_admitted(&current.query),
                     "running at the time of the crash"
                 );
@@ -489,9 +489,9 @@ impl SessionRegistry {
 }
 
 /// Closes the connection of a session after [`CLOSE_GRACE`], unless another user has since logged in on it.
-async fn close_later(session: Weak<SessionActivity>, gone: Principal) {
+async fn close_later(session: Weak<SessionActivity>, revoked: Principal) {
     tokio::time::sleep(CLOSE_GRACE).await;
-    if let Some(session) = session.upgrade().filter(|session| *session.principal.lock() == gone) {
+    if let Some(session) = session.upgrade().filter(|session| *session.principal.lock() == revoked) {
         session.interrupt.raise();
         session.socket.iter().for_each(|socket| socket.slot.close());
     }

@@ -6,13 +6,13 @@ use samyama_api::{codes, gql};
 use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
 use samyama_exec::{ExecError, Read};
 use samyama_graph::{Map, Value};
-use samyama_procedures::native::{Opened, rows};
+use samyama_procedures::native::{OpenResult, rows};
 use samyama_replica::history::History;
 use samyama_replica::history::changes::{self, CaptureMode};
 use samyama_replica::history::record::Record;
 use samyama_replica::history::segment::HistorySegment;
 
-use super::history::{BATCH_ROWS, corrupt, demand_whole_history, last_number};
+use super::history::{BATCH_ROWS, corrupt, last_number, require_history_access};
 use super::number;
 use crate::database::Database;
 use crate::history::cursor::{Cursor, Source, invalid_identifier};
@@ -51,7 +51,7 @@ fn source(session: &SessionState) -> Result<Source, ExecError> {
         );
         return Err(ExecError::database_error(codes::CDC_DISABLED, gql::CDC_DISABLED, message));
     }
-    Ok(Source::of(node_context, database))
+    Ok(Source::new(node_context, database))
 }
 
 fn scan_failure(history: &History) -> ExecError {
@@ -64,22 +64,22 @@ fn scan_failure(history: &History) -> ExecError {
     ExecError::database_error(codes::CDC_SCAN_FAILURE, gql::CDC_SCAN_FAILED, message)
 }
 
-fn earliest(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+fn earliest(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> OpenResult {
     let source = source(session)?;
     let history = session.database.replica.history.lock();
     let position = history.position(history.feed_base()).ok_or_else(|| scan_failure(&history))?;
     rows(vec![vec![Cursor::after(source, position).to_value()]])
 }
 
-fn current(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+fn current(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
     let (source, last) = (source(session)?, last_number(session, context)?);
     let history = session.database.replica.history.lock();
     let position = history.position(last).ok_or_else(|| scan_failure(&history))?;
     rows(vec![vec![Cursor::after(source, position).to_value()]])
 }
 
-fn query(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
-    demand_whole_history(context)?;
+fn query(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
+    require_history_access(context)?;
     let (source, last) = (source(session)?, last_number(session, context)?);
     let [Value::String(from), Value::List(selectors)] = arguments else {
         return Err(ExecError::argument_error(
@@ -100,7 +100,7 @@ fn query(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn Pro
         return Err(scan_failure(&history));
     }
     // A member that has not applied that transaction yet has nothing to report.
-    if history.position(from.number).is_some_and(|position| !from.fits(position)) {
+    if history.position(from.number).is_some_and(|position| !from.matches(position)) {
         return Err(invalid_identifier("refers to a transaction that this database does not have"));
     }
     drop(history);
@@ -121,7 +121,7 @@ fn query(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn Pro
     }))
 }
 
-/// The rows of one call. It keeps one segment of the history, and fails if the next one is gone when it is needed.
+/// The rows of one call. Retains one history segment, and fails if the next one has been evicted.
 struct Feed {
     database: Arc<Database>,
     source: Source,
@@ -185,7 +185,7 @@ impl Feed {
             server.map(|entry| entry.1.clone()).unwrap_or_default(),
         )
         .into();
-        let (whole, mut rest) = (Cursor::after(self.source, record.position), &all[self.offset..]);
+        let (end, mut rest) = (Cursor::after(self.source, record.position), &all[self.offset..]);
         while !rest.is_empty() && found.len() < BATCH_ROWS {
             let (mut change, seq) = (rest, self.seq);
             changes::skip(&mut rest).map_err(corrupt)?;
@@ -197,9 +197,9 @@ impl Feed {
             (0..=self.selectors.len()).try_for_each(|_| context.step())?;
             let change = changes::take(&mut change).map_err(corrupt)?;
             let event = Names { graph: context.graph_for(Read::Names), uuid: &database.uuid }.event(&change);
-            if self.selectors.want(&event, &metadata) {
+            if self.selectors.matches(&event, &metadata) {
                 // The identifier of the last change stays valid when its transaction leaves the history.
-                let id = if rest.is_empty() { whole } else { whole.within(self.seq) };
+                let id = if rest.is_empty() { end } else { end.within(self.seq) };
                 let metadata = Value::Map(Arc::clone(&metadata));
                 found.push(vec![
                     id.to_value(),

@@ -7,7 +7,7 @@ use samyama_bytes::FormatError;
 use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
 use samyama_exec::{ExecError, Read};
 use samyama_graph::{Action, Requirement, Value, View, write_snapshot};
-use samyama_procedures::native::{Opened, rows};
+use samyama_procedures::native::{OpenResult, rows};
 use samyama_replica::catalog::SYSTEM;
 use samyama_replica::engine::require_loaded;
 use samyama_replica::history::changes::{self, CaptureMode};
@@ -19,7 +19,7 @@ use crate::database::Database;
 use crate::failures::{as_error, from_read_error};
 use crate::history::events::Names;
 use crate::history::request::PointInTime;
-use crate::history::time_travel::{self, gone, not_kept};
+use crate::history::time_travel::{self, history_expired, not_retained};
 use crate::history::time_value;
 use crate::node::databases::{DatabaseLookup, seeds};
 use crate::node::procedures::SessionNative;
@@ -47,7 +47,7 @@ pub const PROCEDURES: &[SessionNative] = &[
         signature: "samyama.history.changes(txId :: INTEGER) :: (seq :: INTEGER, event :: MAP)",
         description: "The changes of a retained transaction as db.cdc.query events, even if change data capture is \
              off. Requires the same privileges.",
-        ..SessionNative::read(changes_of)
+        ..SessionNative::read(transaction_changes)
     },
     SessionNative {
         signature: "engine.seedFrom(database :: STRING, asOf :: ANY) :: (seed :: STRING)",
@@ -60,11 +60,11 @@ pub(super) fn corrupt(error: FormatError) -> ExecError {
 }
 
 /// The history is not filtered by privileges, and names other users, so its reader must be trusted with all of it.
-pub(super) fn demand_whole_history(context: &dyn ProcedureContext) -> Result<(), ExecError> {
+pub(super) fn require_history_access(context: &dyn ProcedureContext) -> Result<(), ExecError> {
     let (security, name) = (context.caller().security, &context.declaration().name);
     let boosted = Requirement { action: Action::ExecuteBoosted, name: name.as_str().into() };
-    security.demand_either([&Action::ExecuteAdmin.into(), &boosted])?;
-    if security.sees_all_of(context.graph_for(Read::Names)) {
+    security.require_either([&Action::ExecuteAdmin.into(), &boosted])?;
+    if security.can_read_all(context.graph_for(Read::Names)) {
         return Ok(());
     }
     Err(ExecError::forbidden(format!("Permission denied: {name} requires read access to the whole graph.")))
@@ -82,10 +82,10 @@ pub(super) fn last_number(session: &SessionState, context: &dyn ProcedureContext
     }
     let seen = context.graph_for(Read::Names).transaction_number();
     let committed = database.replica.history.lock().last().number;
-    Ok(transaction.fix_history_end(seen, seen.min(committed)))
+    Ok(transaction.pin_history_end(seen, seen.min(committed)))
 }
 
-fn range(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+fn range(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
     let last = last_number(session, context)?;
     let history = session.database.replica.history.lock();
     let (base, last_us) = (history.base(), history.position(last).map_or(0, |position| position.commit_us));
@@ -106,9 +106,9 @@ fn transactions(
     arguments: &[Value],
     session: &Arc<SessionState>,
     context: &mut dyn ProcedureContext,
-) -> Opened {
+) -> OpenResult {
     let last = last_number(session, context)?;
-    demand_whole_history(context)?;
+    require_history_access(context)?;
     let base = session.database.replica.history.lock().base();
     Ok(Box::new(Transactions {
         database: Arc::clone(&session.database),
@@ -129,49 +129,50 @@ impl RowCursor for Transactions {
             return Ok(None);
         }
         let history = self.database.replica.history.lock();
-        let segment = history.segment_with(self.after + 1).ok_or_else(|| not_kept(&history))?;
+        let segment = history.segment_with(self.after + 1).ok_or_else(|| history_expired(&history))?;
         drop(history);
         let row = |record: Record<'_>| {
-            let head = [number(record.position.number), time_value(record.position.commit_us)];
+            let prefix = [number(record.position.number), time_value(record.position.commit_us)];
             Ok([
-                &head[..],
+                &prefix[..],
                 &record.origin().map_err(corrupt)?.users_and_metadata(),
                 &record.counts.map(number),
             ]
             .concat())
         };
-        let wanted =
+        let requested =
             segment.records().filter(|record| (self.after + 1..=self.last).contains(&record.position.number));
-        let found: ProcedureRows = wanted.take(BATCH_ROWS).map(row).collect::<Result<_, ExecError>>()?;
+        let found: ProcedureRows = requested.take(BATCH_ROWS).map(row).collect::<Result<_, ExecError>>()?;
         self.after += found.len() as u64;
         Ok(Some(found))
     }
 }
 
-fn changes_of(
+fn transaction_changes(
     arguments: &[Value],
     session: &Arc<SessionState>,
     context: &mut dyn ProcedureContext,
-) -> Opened {
-    let (last, wanted) = (last_number(session, context)?, transaction_number(arguments)?);
-    demand_whole_history(context)?;
+) -> OpenResult {
+    let (last, requested) = (last_number(session, context)?, transaction_number(arguments)?);
+    require_history_access(context)?;
     let (state, limits) = (session, context.wait_limits());
-    if wanted == 0 || wanted > last {
+    if requested == 0 || requested > last {
         let message = format!(
-            "There is no transaction {wanted}: they are numbered from 1, and the last one is {last}."
+            "There is no transaction {requested}: they are numbered from 1, and the last one is {last}."
         );
         return Err(ExecError::argument_error("InvalidArgumentValue", message));
     }
     if !limits.may_wait {
-        return Err(ExecError::budget_spent());
+        return Err(ExecError::budget_exceeded());
     }
     let history = &state.database.replica.history;
-    let segment = history.lock().segment_with(wanted);
+    let segment = history.lock().segment_with(requested);
     let segment = segment
-        .ok_or_else(|| not_kept(&history.lock()))?
-        .skip_while(|record| record.position.number < wanted);
-    let too_large =
-        || gone(format!("Transaction {wanted} was too large for the history to retain its changes."));
+        .ok_or_else(|| history_expired(&history.lock()))?
+        .skip_while(|record| record.position.number < requested);
+    let too_large = || {
+        not_retained(format!("Transaction {requested} was too large for the history to retain its changes."))
+    };
     let record = segment.records().next().ok_or_else(too_large)?;
     let bytes = match (record.changes, record.undo_log) {
         (Some(changes), _) if record.mode == CaptureMode::Full => changes.to_vec(),
@@ -179,7 +180,7 @@ fn changes_of(
             let current = state.database.published().view.clone();
             require_loaded(&current)?;
             let after =
-                time_travel::graph_at(state, wanted.min(current.transaction_number()), &current, &limits)?;
+                time_travel::graph_at(state, requested.min(current.transaction_number()), &current, &limits)?;
             // The index of the undo log takes 24 bytes for an effect of at least 2, and the result is copied once.
             context.ensure_memory(12 * undo_log.len())?;
             let bytes_max =
@@ -211,13 +212,18 @@ impl RowCursor for Changes {
     }
 }
 
-/// Keeps a copy of a database as a seed, and returns its id. Only Python calls this, so the thread may wait.
-fn seed_from(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+/// Registers a copy of a database as a seed, and returns its id. Only Python calls this, so the thread may
+/// wait.
+fn seed_from(
+    arguments: &[Value],
+    session: &Arc<SessionState>,
+    context: &mut dyn ProcedureContext,
+) -> OpenResult {
     let SessionState { node_context, transaction, memory, .. } = &**session;
     let [Value::String(name), as_of] = arguments else {
         return Err(ExecError::internal("a copy has no source"));
     };
-    if let DatabaseLookup::Elsewhere(_) = node_context.database(name) {
+    if let DatabaseLookup::Remote(_) = node_context.database(name) {
         let message = format!(
             "Node {} leads `system` but does not host `{name}`, so it cannot copy it. Transfer the \
              leadership of `system` to a member that does, or use `samyama restore`.",
@@ -234,22 +240,22 @@ fn seed_from(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn
     }
     let point_in_time = match as_of {
         Value::Null => PointInTime::Transaction(published.view.transaction_number()),
-        given => PointInTime::of(given).ok_or_else(|| {
+        value => PointInTime::from_value(value).ok_or_else(|| {
             ExecError::argument_error("InvalidArgumentValue", PointInTime::rejection("asOf"))
         })?,
     };
     let (transaction, memory) = (transaction.clone(), memory.clone());
     let source =
         SessionState { node_context: Arc::clone(node_context), database, transaction, memory, client: None };
-    let wanted = time_travel::number_of(&source, point_in_time, &published.view)?;
-    let graph = time_travel::graph_at(&source, wanted, &published.view, &context.wait_limits())?;
-    let seed = copied(&graph.view, &source)
+    let requested = time_travel::resolve_transaction(&source, point_in_time, &published.view)?;
+    let graph = time_travel::graph_at(&source, requested, &published.view, &context.wait_limits())?;
+    let seed = deep_copy(&graph.view, &source)
         .map_err(|error| ExecError::memory_limit(format!("`{name}` cannot be copied: {error}.")))?;
-    rows(vec![vec![node_context.seeds.keep(seed).into()]])
+    rows(vec![vec![node_context.seeds.insert(seed).into()]])
 }
 
 /// Copies a graph through a snapshot. It then shares no caches with its source, and takes as much memory here as on other members.
-fn copied(view: &View, source: &SessionState) -> io::Result<View> {
+fn deep_copy(view: &View, source: &SessionState) -> io::Result<View> {
     let (reader, mut writer) = io::pipe()?;
     std::thread::scope(|scope| {
         std::thread::Builder::new()

@@ -15,7 +15,7 @@ use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::Value;
 use samyama_procedures::LIBRARY;
-use samyama_procedures::native::{Opened, rows};
+use samyama_procedures::native::{OpenResult, rows};
 
 use crate::node::Row;
 use crate::node::procedures::{SessionProcedure, Sessionless};
@@ -26,12 +26,14 @@ pub const NEO4J_VERSION: &str = "5.26.0";
 
 /// Returns all procedures that are written in Rust.
 pub fn native() -> Vec<Arc<dyn SessionProcedure>> {
-    let own =
+    let builtin =
         [system::PROCEDURES, node::PROCEDURES, sessions::PROCEDURES, history::PROCEDURES, feed::PROCEDURES];
-    let own =
-        own.into_iter().flatten().map(|native| Arc::new(native.to_procedure()) as Arc<dyn SessionProcedure>);
+    let builtin = builtin
+        .into_iter()
+        .flatten()
+        .map(|native| Arc::new(native.to_procedure()) as Arc<dyn SessionProcedure>);
     let library = LIBRARY.iter().copied().flatten();
-    own.chain(library.map(|native| Arc::new(Sessionless(native.to_procedure())) as _)).collect()
+    builtin.chain(library.map(|native| Arc::new(Sessionless(native.to_procedure())) as _)).collect()
 }
 
 /// Returns whether the caller may terminate the transactions of a user on this database.
@@ -44,7 +46,7 @@ pub fn may_terminate(
     user: &str,
 ) -> Result<bool, ExecError> {
     let database = &session.database.name;
-    Ok(privileges::CallerPrivileges::of(session, context)?.allow(
+    Ok(privileges::CallerPrivileges::new(session, context)?.allows(
         samyama_graph::Action::TerminateTransaction,
         Some(database),
         user,
@@ -52,7 +54,7 @@ pub fn may_terminate(
 }
 
 /// Returns the rows with their values in the order of the declared columns.
-fn listed(context: &dyn ProcedureContext, list: Vec<Row>) -> Opened {
+fn to_cursor(context: &dyn ProcedureContext, list: Vec<Row>) -> OpenResult {
     let ordered = |row: Row| -> Result<Vec<Value>, ExecError> {
         let value = |column: &str| match row.iter().find(|(name, _)| *name == column) {
             Some((_, value)) => Ok(value.clone()),

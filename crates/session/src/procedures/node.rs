@@ -10,13 +10,13 @@ use samyama_base::histogram::BOUNDS_US;
 use samyama_base::os_usage;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
-use samyama_procedures::native::{Opened, rows};
+use samyama_procedures::native::{OpenResult, rows};
 use samyama_raft::{MembershipState, Reason};
 use samyama_replica::catalog::SYSTEM;
 use samyama_replica::consensus::role_name;
 
 use super::privileges::CallerPrivileges;
-use super::{listed, number};
+use super::{number, to_cursor};
 use crate::database::Database;
 use crate::node::procedures::SessionNative;
 use crate::node::resources::SessionState;
@@ -30,13 +30,13 @@ pub const PROCEDURES: &[SessionNative] = &[
             connections :: INTEGER, connectionsLimit :: INTEGER)",
         description: "The status and resource usage of this node.",
         privileges: &[Action::ShowServer],
-        ..SessionNative::dbms(|_, session, context| listed(context, vec![node(&session.node_context)]))
+        ..SessionNative::dbms(|_, session, context| to_cursor(context, vec![node(&session.node_context)]))
     },
     SessionNative {
         signature: "samyama.cluster() :: (id :: INTEGER, bolt :: STRING, http :: STRING, role :: STRING, \
             voter :: BOOLEAN)",
         description: "The members of this database. Those of `system` are the members of the cluster.",
-        ..SessionNative::dbms(|_, session, context| listed(context, members(&session.database)))
+        ..SessionNative::dbms(|_, session, context| to_cursor(context, members(&session.database)))
     },
     SessionNative {
         signature: "samyama.elections() :: (database :: STRING, term :: INTEGER, atMillis :: INTEGER, \
@@ -44,7 +44,7 @@ pub const PROCEDURES: &[SessionNative] = &[
         description: "Recent leader changes seen by this node, oldest first. Only the election winner knows the \
              reason.",
         privileges: &[Action::ShowServer],
-        ..SessionNative::dbms(|_, session, context| listed(context, rows_per_database(session, elections)))
+        ..SessionNative::dbms(|_, session, context| to_cursor(context, rows_per_database(session, elections)))
     },
     SessionNative {
         signature: "samyama.replication() :: (database :: STRING, serverId :: INTEGER, voter :: BOOLEAN, \
@@ -52,21 +52,23 @@ pub const PROCEDURES: &[SessionNative] = &[
         description: "Replication lag and time since last contact for each member of the databases that this node \
              leads.",
         privileges: &[Action::ShowServer],
-        ..SessionNative::dbms(|_, session, context| listed(context, rows_per_database(session, replication)))
+        ..SessionNative::dbms(|_, session, context| {
+            to_cursor(context, rows_per_database(session, replication))
+        })
     },
     SessionNative {
         signature: "samyama.archive() :: (database :: STRING, archivedTxId :: INTEGER, lagMillis :: INTEGER)",
         description: "Archiving progress for each database on this node, and the age of the oldest unarchived \
              transaction.",
         privileges: &[Action::ShowServer],
-        ..SessionNative::dbms(|_, session, context| listed(context, rows_per_database(session, archive)))
+        ..SessionNative::dbms(|_, session, context| to_cursor(context, rows_per_database(session, archive)))
     },
     SessionNative {
         signature: "samyama.flushTimes() :: (upToMicros :: INTEGER, count :: INTEGER)",
         description: "A histogram of log flush latency over the last five minutes. The last row is the overflow \
              bucket.",
         privileges: &[Action::ShowServer],
-        ..SessionNative::dbms(|_, session, context| listed(context, flush_times(&session.node_context)))
+        ..SessionNative::dbms(|_, session, context| to_cursor(context, flush_times(&session.node_context)))
     },
     SessionNative {
         signature: "samyama.slowStatements() :: (atMillis :: INTEGER, elapsedMillis :: INTEGER, \
@@ -99,26 +101,30 @@ pub const PROCEDURES: &[SessionNative] = &[
     },
 ];
 
-fn info(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+fn info(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> OpenResult {
     let database = &session.database;
     rows(vec![[&database.uuid, &database.name, ""].map(Value::from).into()])
 }
 
 /// Tools choose their syntax by this version, so it is Neo4j's.
-fn components(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+fn components(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> OpenResult {
     let edition = session.node_context.settings.edition.as_str();
     rows(vec![vec!["Neo4j Kernel".into(), vec![Value::from(super::NEO4J_VERSION)].into(), edition.into()]])
 }
 
-fn settings(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
-    let mut privileges = CallerPrivileges::of(session, context)?;
+fn settings(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
+    let mut privileges = CallerPrivileges::new(session, context)?;
     let settings = session.node_context.settings.listed.iter();
-    let settings = settings.filter(|(name, _)| privileges.allow(Action::ShowSetting, Some(SYSTEM), name));
+    let settings = settings.filter(|(name, _)| privileges.allows(Action::ShowSetting, Some(SYSTEM), name));
     rows(settings.map(|(name, value)| vec![name.as_str().into(), value.as_str().into()]).collect())
 }
 
-fn slow_statements(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
-    let (mut privileges, node_context) = (CallerPrivileges::of(session, context)?, &session.node_context);
+fn slow_statements(
+    _: &[Value],
+    session: &Arc<SessionState>,
+    context: &mut dyn ProcedureContext,
+) -> OpenResult {
+    let (mut privileges, node_context) = (CallerPrivileges::new(session, context)?, &session.node_context);
     let catalog = node_context.catalog();
     let found = node_context.slow.rows(|statement| {
         let still_exists = |name: &&str| {
@@ -126,9 +132,9 @@ fn slow_statements(_: &[Value], session: &Arc<SessionState>, context: &mut dyn P
                 || catalog.databases.get(*name).map(|now| &now.uuid) == statement.database_uuid.as_ref()
         };
         let database = statement.database.as_deref().filter(still_exists);
-        privileges.allow(Action::ShowTransaction, database, &statement.user)
+        privileges.allows(Action::ShowTransaction, database, &statement.user)
     });
-    listed(context, found)
+    to_cursor(context, found)
 }
 
 fn rows_per_database(session: &SessionState, list: fn(&Arc<Database>) -> Vec<Row>) -> Vec<Row> {
@@ -154,7 +160,7 @@ fn members(database: &Database) -> Vec<Row> {
     members.collect()
 }
 
-fn sentence(text: Option<String>) -> Value {
+fn optional_string(text: Option<String>) -> Value {
     text.map_or(Value::Null, Value::from)
 }
 
@@ -178,8 +184,11 @@ fn node(node_context: &NodeContext) -> Row {
         ("version", env!("CARGO_PKG_VERSION").into()),
         ("startedMillis", number(started)),
         ("status", state.into()),
-        ("problem", sentence(failure.or(status.disk_full_reason).or_else(|| node_context.not_a_member()))),
-        ("change", sentence(status.change)),
+        (
+            "problem",
+            optional_string(failure.or(status.disk_full_reason).or_else(|| node_context.not_a_member())),
+        ),
+        ("change", optional_string(status.change)),
         ("memoryUsed", number(memory.used_bytes)),
         ("memoryLimit", number(memory.bytes_max)),
         ("residentMemory", number(os_usage::measure().resident_bytes)),

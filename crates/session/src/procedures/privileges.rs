@@ -11,7 +11,7 @@ use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
 use crate::node::resources::SessionState;
 
-/// What the caller of a procedure may do in each database.
+/// A procedure caller's privileges in each database.
 pub(super) struct CallerPrivileges {
     catalog: Arc<SystemCatalog>,
     caller: SecurityContext,
@@ -19,7 +19,7 @@ pub(super) struct CallerPrivileges {
 }
 
 impl CallerPrivileges {
-    pub fn of(session: &SessionState, context: &dyn ProcedureContext) -> Result<Self, ExecError> {
+    pub fn new(session: &SessionState, context: &dyn ProcedureContext) -> Result<Self, ExecError> {
         let catalog = Arc::clone(&session.node_context.catalog());
         // The caller's name may now belong to a different user.
         context.caller().security.check_current()?;
@@ -30,8 +30,8 @@ impl CallerPrivileges {
         self.caller.user.as_deref() == Some(name)
     }
 
-    /// Returns what the caller may do in a database. A user who has been dropped or suspended may do nothing.
-    pub fn on(&mut self, database: &str) -> &SecurityContext {
+    /// Returns the caller's privileges in a database. A dropped or suspended user has none.
+    pub fn for_database(&mut self, database: &str) -> &SecurityContext {
         self.by_database.entry(database.into()).or_insert_with(|| {
             let rights = self.caller.user.as_ref().map(|user| {
                 Arc::new(self.catalog.rights_or_empty(user, self.caller.external.as_deref(), database))
@@ -42,9 +42,9 @@ impl CallerPrivileges {
 
     /// Returns whether the caller may act on the user or setting `name`. If the database is unknown, the
     /// privilege is required on all databases.
-    pub fn allow(&mut self, action: Action, database: Option<&str>, name: &str) -> bool {
+    pub fn allows(&mut self, action: Action, database: Option<&str>, name: &str) -> bool {
         let (requirement, catalog) = (Requirement { action, name: name.into() }, Arc::clone(&self.catalog));
-        let mut is_allowed = |database: &str| self.on(database).demand(&requirement).is_ok();
+        let mut is_allowed = |database: &str| self.for_database(database).require(&requirement).is_ok();
         match database {
             Some(database) => is_allowed(database),
             None => catalog.databases.keys().map(|name| &**name).chain([SYSTEM, "*"]).all(is_allowed),

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
-use samyama_procedures::native::{Opened, rows};
+use samyama_procedures::native::{OpenResult, rows};
 
-use super::listed;
 use super::privileges::CallerPrivileges;
+use super::to_cursor;
 use crate::failures::as_error;
 use crate::limits::TRANSACTION_IDS_MAX;
 use crate::node::Row;
@@ -56,24 +56,24 @@ fn text<'a>(row: &'a Row, column: &str) -> Option<&'a str> {
 }
 
 /// Keeps the caller's own transactions or connections, and those for whose database and user the caller has the privilege.
-fn permitted(
+fn filter_permitted(
     session: &SessionState,
     context: &dyn ProcedureContext,
     action: Action,
     mut found: Vec<Row>,
 ) -> Result<Vec<Row>, ExecError> {
-    let mut privileges = CallerPrivileges::of(session, context)?;
+    let mut privileges = CallerPrivileges::new(session, context)?;
     found.retain(|row| {
         let user = text(row, "username").unwrap_or_default();
-        privileges.is_user(user) || privileges.allow(action, text(row, "database"), user)
+        privileges.is_user(user) || privileges.allows(action, text(row, "database"), user)
     });
     Ok(found)
 }
 
-fn connections(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+fn connections(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
     let registry = &session.node_context.registry;
-    let found = permitted(session, context, Action::ShowConnection, registry.connections())?;
-    listed(context, found)
+    let found = filter_permitted(session, context, Action::ShowConnection, registry.connections())?;
+    to_cursor(context, found)
 }
 
 fn check_id_count(ids: &[Value]) -> Result<(), ExecError> {
@@ -89,21 +89,25 @@ fn transactions(
     arguments: &[Value],
     session: &Arc<SessionState>,
     context: &mut dyn ProcedureContext,
-) -> Opened {
+) -> OpenResult {
     let [Value::List(ids), _] = arguments else { return rows(Vec::new()) };
     check_id_count(ids)?;
     let registry = &session.node_context.registry;
-    let found = permitted(session, context, Action::ShowTransaction, registry.transactions(ids))?;
-    listed(context, found)
+    let found = filter_permitted(session, context, Action::ShowTransaction, registry.transactions(ids))?;
+    to_cursor(context, found)
 }
 
-fn terminate(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+fn terminate(
+    arguments: &[Value],
+    session: &Arc<SessionState>,
+    context: &mut dyn ProcedureContext,
+) -> OpenResult {
     let [Value::List(ids), _] = arguments else { return rows(Vec::new()) };
     check_id_count(ids)?;
     let registry = &session.node_context.registry;
-    let found = permitted(session, context, Action::TerminateTransaction, registry.transactions(ids))?;
+    let found = filter_permitted(session, context, Action::TerminateTransaction, registry.transactions(ids))?;
     let permitted_ids: HashSet<_> = found.iter().filter_map(|row| text(row, "transactionId")).collect();
-    listed(context, registry.terminate(ids, |id| permitted_ids.contains(id)))
+    to_cursor(context, registry.terminate(ids, |id| permitted_ids.contains(id)))
 }
 
 fn has_entity(value: &Value) -> bool {
@@ -121,8 +125,8 @@ fn set_metadata(
     arguments: &[Value],
     session: &Arc<SessionState>,
     context: &mut dyn ProcedureContext,
-) -> Opened {
-    let [Value::Map(more)] = arguments else {
+) -> OpenResult {
+    let [Value::Map(entries)] = arguments else {
         return Err(ExecError::type_error("InvalidArgumentValue", "tx.setMetaData takes a Map"));
     };
     if has_entity(&arguments[0]) {
@@ -132,7 +136,7 @@ fn set_metadata(
             "Metadata cannot contain nodes, relationships or paths. Use elementId().",
         ));
     }
-    session.transaction.add_metadata(more).map_err(as_error)?;
-    context.add_metadata(more);
+    session.transaction.add_metadata(entries).map_err(as_error)?;
+    context.add_metadata(entries);
     rows(Vec::new())
 }

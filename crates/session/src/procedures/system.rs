@@ -1,11 +1,12 @@
-//! What the procedures in `python/samyama/_engine/admin` need from the node: the nodes of `system`, the caller, the members and the replicas.
+//! Node state for the procedures in `python/samyama/_engine/admin`: the `system` graph, the caller, members
+//! and replicas.
 
 use std::sync::Arc;
 
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
-use samyama_procedures::native::{Opened, rows};
+use samyama_procedures::native::{OpenResult, rows};
 use samyama_raft::replicas::{ReplicaStatus, Reports};
 use samyama_raft::{MemberStatus, RaftStatus};
 use samyama_replica::catalog::{self, DatabaseRecord, SYSTEM, SystemCatalog, SystemNode};
@@ -24,7 +25,7 @@ pub const PROCEDURES: &[SessionNative] = &[
         signature: "engine.systemNodes(label :: STRING) :: (properties :: MAP, roles :: LIST<STRING>)",
         ..SessionNative::internal(system_nodes)
     },
-    SessionNative { signature: "engine.demand(action :: STRING)", ..SessionNative::internal(demand) },
+    SessionNative { signature: "engine.demand(action :: STRING)", ..SessionNative::internal(require) },
     SessionNative {
         signature: "engine.noteChange(json :: STRING, isPermanent :: BOOLEAN)",
         ..SessionNative::internal(record_change)
@@ -64,7 +65,7 @@ fn system_nodes(
     arguments: &[Value],
     session: &Arc<SessionState>,
     context: &mut dyn ProcedureContext,
-) -> Opened {
+) -> OpenResult {
     let SessionState { node_context, database, .. } = &**session;
     let published = node_context.system().published();
     let graph = if Arc::ptr_eq(database, node_context.system()) { context.graph() } else { &published.view };
@@ -75,7 +76,11 @@ fn system_nodes(
 }
 
 /// Records a change to be audited when the transaction commits.
-fn record_change(arguments: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+fn record_change(
+    arguments: &[Value],
+    session: &Arc<SessionState>,
+    _: &mut dyn ProcedureContext,
+) -> OpenResult {
     let [Value::String(json), Value::Boolean(is_permanent)] = arguments else {
         return Err(ExecError::internal("a change has no description"));
     };
@@ -85,21 +90,25 @@ fn record_change(arguments: &[Value], session: &Arc<SessionState>, _: &mut dyn P
 }
 
 /// Fails unless the caller has the privilege for an action on the DBMS.
-fn demand(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+fn require(
+    arguments: &[Value],
+    session: &Arc<SessionState>,
+    context: &mut dyn ProcedureContext,
+) -> OpenResult {
     let action = if let [Value::String(name)] = arguments { Action::from_name(name) } else { None };
     let action = action.ok_or_else(|| ExecError::internal("there is no such action"))?;
-    CallerPrivileges::of(session, context)?.on(SYSTEM).demand(&action.into())?;
+    CallerPrivileges::new(session, context)?.for_database(SYSTEM).require(&action.into())?;
     rows(Vec::new())
 }
 
-/// Returns whether an active user may create users and give them roles, with the changes of the transaction.
-fn has_manager(_: &[Value], _: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+/// Returns whether an active user may create users and assign roles, including this transaction's changes.
+fn has_manager(_: &[Value], _: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
     let catalog = SystemCatalog::of(context.graph());
     rows(vec![vec![catalog.allows_any_user(&[Action::CreateUser, Action::AssignRole]).into()]])
 }
 
 /// Returns no row if authentication is disabled.
-fn current_user(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+fn current_user(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
     let (catalog, security) = (session.node_context.catalog(), context.caller().security);
     let Some(name) = &security.user else { return rows(Vec::new()) };
     let user = catalog.users.get(name);
@@ -116,7 +125,7 @@ fn accessible_databases(
     _: &[Value],
     session: &Arc<SessionState>,
     context: &mut dyn ProcedureContext,
-) -> Opened {
+) -> OpenResult {
     let catalog = session.node_context.catalog();
     let names = catalog.databases.keys().filter(|name| may_access(&catalog, context.caller().security, name));
     rows(names.map(|name| vec![Value::String(Arc::clone(name))]).collect())
@@ -132,25 +141,26 @@ fn member_row(member: &MemberStatus, status: &RaftStatus) -> Vec<Value> {
     row
 }
 
-fn members(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+fn members(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> OpenResult {
     let status = session.node_context.system().raft.status();
     rows(status.members.iter().map(|member| member_row(member, &status)).collect())
 }
 
-/// Asks all nodes about their replicas, which takes a second at most. Only Python calls this, so the thread may wait.
-fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+/// Collects replica reports from all nodes, waiting up to a second. Only Python calls this, so the thread may
+/// wait.
+fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> OpenResult {
     let node_context = &session.node_context;
     let reports =
         node_context.replicas().map(|all| node_context.block_on(all.fetch_reports())).transpose()?;
     let (system, catalog, mut found) = (node_context.system(), node_context.catalog(), Vec::new());
     let others = catalog.standard_databases().map(|record| {
-        (&record.desired.name, &record.uuid, record.group, located(node_context, record, reports.as_deref()))
+        (&record.desired.name, &record.uuid, record.group, locate(node_context, record, reports.as_deref()))
     });
     for (name, uuid, group, status) in
         others.chain([(&system.name, &system.uuid, system.group, system.raft.status())])
     {
-        let here = node_context.databases().into_iter().find(|open| open.group == group);
-        let last = here.map(|open| open.published().view.transaction_number());
+        let local = node_context.databases().into_iter().find(|open| open.group == group);
+        let last = local.map(|open| open.published().view.transaction_number());
         for member in &status.members {
             let last = number(last.filter(|_| member.id == node_context.settings.node));
             let state = reports.as_ref().and_then(|reports| reports.state(member.id, group));
@@ -176,7 +186,7 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
 }
 
 /// Returns the members and the leader of a database. There are no reports on an in-memory node.
-fn located(node_context: &NodeContext, record: &DatabaseRecord, reports: Option<&Reports>) -> RaftStatus {
+fn locate(node_context: &NodeContext, record: &DatabaseRecord, reports: Option<&Reports>) -> RaftStatus {
     let cluster = node_context.system().raft.status();
     let leader = reports.map_or(Some(cluster.id), |reports| Some(reports.leader(record.group)?.0));
     match node_context.database(&record.desired.name) {
@@ -185,6 +195,6 @@ fn located(node_context: &NodeContext, record: &DatabaseRecord, reports: Option<
         DatabaseLookup::Open(database) if leader.is_none_or(|leader| leader == cluster.id) => {
             RaftStatus { leader, ..database.raft.status() }
         }
-        _ => placement::located(record, &cluster, reports.unwrap_or(&Reports::default())),
+        _ => placement::locate(record, &cluster, reports.unwrap_or(&Reports::default())),
     }
 }

@@ -4,8 +4,9 @@
 //! 2. The subquery runs once per batch, sequentially, each time as a separate write transaction.
 //! 3. The clauses after the CALL run as a read on all rows that the batches have returned.
 //!
-//! Parts 1 and 2 are a stage, and a query can have several. Clauses that write outside of such a CALL are a stage, too, and one
-//! transaction. So is a procedure that commits transactions of its own, such as `apoc.periodic.iterate`.
+//! Parts 1 and 2 are a stage, and a query can have several. Clauses that write outside of such a CALL are a
+//! stage, too, and one transaction. So is a procedure that commits its own transactions, such as
+//! `apoc.periodic.iterate`.
 //!
 //! Only the leader does this. Other members forward the text of the query to it. The rows that the batches
 //! return are kept until the end, and count towards the memory limit of the query.
@@ -62,7 +63,7 @@ struct BatchesResult {
     cancel: CancelFlag,
     /// Whether a batch has changed anything, so that the query must not run again.
     has_started: bool,
-    began_ns: i128,
+    started_ns: i128,
 }
 
 enum BatchOutcome {
@@ -138,7 +139,7 @@ impl ClientSession {
             leader: published.leader,
             cancel: CancelFlag::default(),
             has_started: false,
-            began_ns: now_ns(),
+            started_ns: now_ns(),
         };
         let running = self.run_parts(pending, published.view.clone(), &mut done).await;
         running.map_err(|attempt_error| match attempt_error {
@@ -170,9 +171,11 @@ impl ClientSession {
                     self.run_committing_call(pending, outer, view, done).await?
                 }
                 None => match self.commit_batch(pending, Arc::new(outer), done).await? {
-                    BatchOutcome::Committed(result, ..) => {
-                        self.keep(pending, result.rows.iter().flat_map(Batch::to_rows).collect(), done)?
-                    }
+                    BatchOutcome::Committed(result, ..) => self.append_rows(
+                        pending,
+                        result.rows.iter().flat_map(Batch::to_rows).collect(),
+                        done,
+                    )?,
                     BatchOutcome::Failed(failure) => return Err(failure.into()),
                 },
             }
@@ -203,10 +206,10 @@ impl ClientSession {
         );
         let mut outer =
             self.client.interrupt.guard(opening).await?.map_err(|error| from_exec_error(&error, timeout))?;
-        let (mut waiting, mut is_broken, mut is_over) = (BatchRows::new(), false, false);
+        let (mut waiting, mut is_aborted, mut is_done) = (BatchRows::new(), false, false);
         let (mut waiting_bytes, mut charge) = (0, None);
-        while !is_over {
-            let next = super::until(from_now(pending.admitted.settings.timeout), outer.next());
+        while !is_done {
+            let next = super::with_deadline(from_now(pending.admitted.settings.timeout), outer.next());
             match self
                 .client
                 .interrupt
@@ -215,22 +218,22 @@ impl ClientSession {
                 .map_err(|error| from_exec_error(&error, timeout))?
             {
                 Next::Rows(batch, _room) => {
-                    let known = waiting.len();
+                    let previous_len = waiting.len();
                     waiting.extend(batch.to_rows());
-                    waiting_bytes += added_bytes(&waiting, known);
+                    waiting_bytes += added_bytes(&waiting, previous_len);
                     drop(charge.take());
                     charge = Some(pending.admitted.settings.database.charge(waiting_bytes)?);
                 }
-                Next::End(_) => is_over = true,
+                Next::End(_) => is_done = true,
             }
             if waiting.len() >= size {
                 waiting_bytes = added_bytes(&waiting[waiting.len() / size * size..], 0);
             }
-            while waiting.len() >= size || (is_over && !waiting.is_empty()) {
+            while waiting.len() >= size || (is_done && !waiting.is_empty()) {
                 let rows = waiting
-                    .drain(..if is_broken { waiting.len() } else { size.min(waiting.len()) })
+                    .drain(..if is_aborted { waiting.len() } else { size.min(waiting.len()) })
                     .collect();
-                self.run_batch(pending, batched, inner, rows, &mut is_broken, done).await?;
+                self.run_batch(pending, batched, inner, rows, &mut is_aborted, done).await?;
                 if self.client.interrupt.is_raised() {
                     return Err(Failure::terminated().into());
                 }
@@ -275,30 +278,30 @@ impl ClientSession {
         done: &BatchesResult,
     ) -> Statement {
         let part = self.part(pending, Arc::clone(plan), rows, &done.cancel);
-        Statement { transaction_ns: done.began_ns, statement_ns: Some(done.began_ns), ..part }
+        Statement { transaction_ns: done.started_ns, statement_ns: Some(done.started_ns), ..part }
     }
 
-    /// Runs one batch as a transaction. `is_broken` skips it after an earlier failure under ON ERROR BREAK.
+    /// Runs one batch as a transaction. `is_aborted` skips it after an earlier failure under ON ERROR BREAK.
     async fn run_batch(
         &self,
         pending: &Pending,
         batched: &Batched,
         inner: &Arc<Plan>,
         rows: BatchRows,
-        is_broken: &mut bool,
+        is_aborted: &mut bool,
         done: &mut BatchesResult,
     ) -> Result<(), AttemptError<Failure>> {
-        if *is_broken {
-            return Ok(self.keep_failed(pending, batched, rows, None, done)?);
+        if *is_aborted {
+            return Ok(self.append_failed_rows(pending, batched, rows, None, done)?);
         }
         let retry_time =
             batched.retry_time(&self.parameters(pending)).map_err(|error| from_exec_error(&error, false))?;
-        let (began, mut pause) = (Instant::now(), *BATCH_RETRY_BACKOFF.start());
+        let (started, mut pause) = (Instant::now(), *BATCH_RETRY_BACKOFF.start());
         let outcome = loop {
             let statement = self.part(pending, Arc::clone(inner), Some(rows.clone()), &done.cancel);
             let outcome = self.commit_batch(pending, Arc::new(statement), done).await?;
             let is_transient = matches!(&outcome, BatchOutcome::Failed(failure) if failure.is_transient());
-            if !is_transient || began.elapsed() + pause > retry_time {
+            if !is_transient || started.elapsed() + pause > retry_time {
                 break outcome;
             }
             self.client.interrupt.guard(Box::pin(tokio::time::sleep(pause))).await?;
@@ -311,13 +314,13 @@ impl ClientSession {
                 let mut found: BatchRows = result.rows.iter().flat_map(Batch::to_rows).collect();
                 found.iter_mut().for_each(|row| row.extend(status.clone()));
 
-                self.keep(pending, found, done)?;
+                self.append_rows(pending, found, done)?;
             }
             (BatchOutcome::Failed(failure), OnError::Fail) => return Err(failure.into()),
             (BatchOutcome::Failed(failure), on_error) => {
                 self.client.record_rejection(&failure);
-                *is_broken = on_error == OnError::Break;
-                self.keep_failed(pending, batched, rows, Some(&failure.message), done)?;
+                *is_aborted = on_error == OnError::Break;
+                self.append_failed_rows(pending, batched, rows, Some(&failure.message), done)?;
             }
         }
         Ok(())
@@ -332,7 +335,7 @@ impl ClientSession {
     ) -> Result<BatchOutcome, AttemptError<Failure>> {
         // ON ERROR CONTINUE must stop if the user loses privileges.
         statement.security.check_current().map_err(|error| from_exec_error(&error, false))?;
-        self.client.wait_for_turn(&pending.admitted.settings.database).await?;
+        self.client.throttle(&pending.admitted.settings.database).await?;
         let reply = pending.admitted.settings.database.writer.run(JobKind::Write { statement }).await;
         let outcome = match interpret(reply) {
             Ok(Completion::Executed(response)) => {
@@ -377,7 +380,7 @@ impl ClientSession {
             .await?
             .map_err(failed)?;
         loop {
-            let next = super::until(from_now(settings.timeout), async {
+            let next = super::with_deadline(from_now(settings.timeout), async {
                 tokio::select! {
                     Some(request) = requests.recv() => Ok(Either::Left(request)),
                     next = stream.next() => next.map(Either::Right),
@@ -404,7 +407,7 @@ impl ClientSession {
                     drop(reply.send(outcome));
                 }
                 Either::Right(Next::Rows(batch, _room)) => {
-                    self.keep(pending, batch.to_rows().collect(), done)?
+                    self.append_rows(pending, batch.to_rows().collect(), done)?
                 }
                 Either::Right(Next::End(_)) => return Ok(()),
             }
@@ -435,9 +438,9 @@ impl ClientSession {
         }))
     }
 
-    /// Keeps the rows of a batch that has failed. Without a reason, the batch was skipped. The columns that
-    /// the subquery would return are null.
-    fn keep_failed(
+    /// Appends the rows of a failed batch, or a skipped one if there is no reason, with null subquery
+    /// columns.
+    fn append_failed_rows(
         &self,
         pending: &Pending,
         batched: &Batched,
@@ -452,10 +455,15 @@ impl ClientSession {
             columns.chain(status.clone()).collect()
         };
         rows.chunks(PADDED_ROWS_PER_CHARGE)
-            .try_for_each(|rows| self.keep(pending, rows.iter().map(padded).collect(), done))
+            .try_for_each(|rows| self.append_rows(pending, rows.iter().map(padded).collect(), done))
     }
 
-    fn keep(&self, pending: &Pending, rows: BatchRows, done: &mut BatchesResult) -> Result<(), Failure> {
+    fn append_rows(
+        &self,
+        pending: &Pending,
+        rows: BatchRows,
+        done: &mut BatchesResult,
+    ) -> Result<(), Failure> {
         if !done.keeps_rows {
             return Ok(());
         }
@@ -488,7 +496,7 @@ impl ClientSession {
         );
         let rows = self.client.interrupt.guard(rows).await?;
         let rows = rows.map_err(|error| from_exec_error(&error, pending.admitted.settings.client_timeout))?;
-        Ok(Running { leader: done.leader, ..pending.done(rows, done.counters, done.index) })
+        Ok(Running { leader: done.leader, ..pending.finish_at(rows, done.counters, done.index) })
     }
 
     /// Runs an auto-commit query in several transactions, on this node or on the leader.
@@ -521,7 +529,7 @@ impl ClientSession {
         pending: &Pending,
     ) -> Result<ForwardConnection, AttemptError<Failure>> {
         let opened = self.open_forward(node, &pending.admitted.settings.database).await;
-        let mut forward = opened.map_err(|error| Self::unopened(node, error))?;
+        let mut forward = opened.map_err(|error| Self::connect_error(node, error))?;
         let options = pending.options.clone().unwrap_or_default();
         let Admitted { query, parameters, .. } = &pending.admitted;
         let sent = forward.run(query, parameters, Some(&options));
@@ -546,9 +554,9 @@ fn status(started: bool, committed: bool, id: Option<&str>, error: Option<&str>)
 /// previous row is not counted again.
 fn added_bytes(rows: &[Vec<Value>], first: usize) -> usize {
     let bytes = |(value, before): (&Value, Option<&Value>)| match (value, before) {
-        (Value::List(own), Some(Value::List(other))) if Arc::ptr_eq(own, other) => size_of::<Value>(),
-        (Value::Map(own), Some(Value::Map(other))) if Arc::ptr_eq(own, other) => size_of::<Value>(),
-        (Value::String(own), Some(Value::String(other))) if Arc::ptr_eq(own, other) => size_of::<Value>(),
+        (Value::List(this), Some(Value::List(other))) if Arc::ptr_eq(this, other) => size_of::<Value>(),
+        (Value::Map(this), Some(Value::Map(other))) if Arc::ptr_eq(this, other) => size_of::<Value>(),
+        (Value::String(this), Some(Value::String(other))) if Arc::ptr_eq(this, other) => size_of::<Value>(),
         _ => value_bytes(value),
     };
     let row_bytes = |at: usize| {

@@ -12,14 +12,14 @@ use super::ClientSession;
 use super::statement::ResultState;
 use crate::admit::Admitted;
 use crate::failures::from_exec_error;
-use crate::node::databases::waiting::Awaited;
+use crate::node::databases::waiting::WaitTarget;
 
 /// After this time a command runs without the command lock, whose holder may be waiting for an open transaction.
 const COMMAND_LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// State captured before a command runs.
 pub(super) struct StartedCommand {
-    awaited: Option<Awaited>,
+    wait_for: Option<WaitTarget>,
     lock: Option<OwnedMutexGuard<()>>,
 }
 
@@ -34,9 +34,8 @@ impl ClientSession {
             );
             lock = self.client.interrupt.guard(locking).await?.ok();
         }
-        let awaited =
-            self.client.awaited_database(admitted).map_err(|error| from_exec_error(&error, false))?;
-        Ok(Box::new(StartedCommand { awaited, lock }))
+        let wait_for = self.client.wait_target(admitted).map_err(|error| from_exec_error(&error, false))?;
+        Ok(Box::new(StartedCommand { wait_for, lock }))
     }
 
     /// The member that ran a command announces it. In a transaction, the announcement and WAIT follow its
@@ -46,22 +45,23 @@ impl ClientSession {
         command: Box<StartedCommand>,
         state: &mut ResultState,
     ) -> Result<(), Failure> {
-        let StartedCommand { awaited, lock } = *command;
+        let StartedCommand { wait_for, lock } = *command;
         drop(lock);
         let client = &self.client;
         if let ResultState::Running(running) = state {
-            // A command that has changed nothing may repeat one that was not announced.
+            // A no-op command may be a retry of one that was never announced.
             if self.open.is_none() {
-                running.warning = not_reached(&client.node_context.announce_catalog(running.index).await);
+                running.warning =
+                    unconfirmed_warning(&client.node_context.announce_catalog(running.index).await);
             }
         } else {
             self.has_forwarded_command = self.open.is_none();
         }
-        match (awaited, &mut self.open) {
-            (Some(awaited), Some(open)) => open.awaited.push(awaited),
+        match (wait_for, &mut self.open) {
+            (Some(wait_for), Some(open)) => open.wait_for.push(wait_for),
             // A forwarded statement has not run yet. The member that runs it waits.
-            (Some(awaited), None) if !matches!(state, ResultState::Forwarded(_)) => {
-                client.wait_for_change(&awaited).await?
+            (Some(wait_for), None) if !matches!(state, ResultState::Forwarded(_)) => {
+                client.wait_for_target(&wait_for).await?
             }
             _ => {}
         }
@@ -71,7 +71,7 @@ impl ClientSession {
     /// Waits until a forwarded administration command is applied locally. Statements on other databases
     /// depend on it, but their bookmarks do not cover it. The change is committed, so the client gets its
     /// response even if this times out.
-    pub(super) async fn follow_forwarded_command(&mut self) {
+    pub(super) async fn await_forwarded_command(&mut self) {
         if std::mem::take(&mut self.has_forwarded_command) {
             Box::pin(
                 self.client.node_context.system().catch_up(self.client.node_context.settings.read_timeout),
@@ -82,7 +82,7 @@ impl ClientSession {
 }
 
 /// Returns a warning listing any members that may not have applied a change yet.
-fn not_reached(members: &[MemberId]) -> Option<Box<Notification>> {
+fn unconfirmed_warning(members: &[MemberId]) -> Option<Box<Notification>> {
     let ids = members.iter().map(ToString::to_string).reduce(|all, id| format!("{all}, {id}"))?;
     let description = format!(
         "Members that have not confirmed this change: {ids}. They will apply it when they reconnect. With \

@@ -48,14 +48,14 @@ impl ContainedSession {
         self.0.abandon(qid);
     }
 
-    /// Like [`ContainedSession::unwound`], but also audits rejections. Only the client-facing session does
+    /// Like [`ContainedSession::handle_panic`], but also audits rejections. Only the client-facing session does
     /// this, so forwarded and composite statements are audited once.
     fn outcome<T>(
         &mut self,
         done: Result<Result<T, Failure>, PanicId>,
         may_commit: bool,
     ) -> Result<T, Failure> {
-        self.unwound(done, may_commit).inspect_err(|failure| {
+        self.handle_panic(done, may_commit).inspect_err(|failure| {
             let client = &self.0.client;
             if client.registration.connection().is_some() && !client.identity.is_forwarded() {
                 client.record_rejection(failure);
@@ -65,7 +65,7 @@ impl ContainedSession {
 
     /// Turns a panic into a failure. With `may_commit`, the call may have committed something before it
     /// panicked.
-    fn unwound<T>(
+    fn handle_panic<T>(
         &mut self,
         done: Result<Result<T, Failure>, PanicId>,
         may_commit: bool,
@@ -80,7 +80,7 @@ impl ContainedSession {
 impl Session for ContainedSession {
     async fn authenticate(&mut self, auth: Auth) -> Result<(), Failure> {
         let done = contained_future(pin!(self.0.authenticate(auth))).await;
-        self.unwound(done, false)
+        self.handle_panic(done, false)
     }
 
     async fn route(&mut self, request: RouteRequest) -> Result<RoutingTable, Failure> {
@@ -149,8 +149,8 @@ impl Session for ContainedSession {
     }
 
     async fn wait_while_idle(&mut self) -> Infallible {
-        let rested = contained_future(pin!(self.0.wait_while_idle())).await;
-        if rested.is_err() {
+        let result = contained_future(pin!(self.0.wait_while_idle())).await;
+        if result.is_err() {
             self.0.drop_all();
         }
         pending().await

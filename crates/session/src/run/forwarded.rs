@@ -55,7 +55,7 @@ impl ClientSession {
             pending.seen = *received;
         }
         self.is_committed = match &outcome {
-            // Only the leader knows whether a batch has changed anything, and its failure says so.
+            // Only the leader knows whether any batch made changes, and its failure reports that.
             Err(ForwardError::Remote(failure)) if pending.is_batched() && !failure.is_terminated() => false,
             // The leader sends nothing before the commit.
             outcome => self.is_committed || outcome.is_ok() || received.count > 0,
@@ -73,7 +73,7 @@ impl ClientSession {
         let attempt_error = match error {
             ForwardError::NoMemory(_) => AttemptError::Final(failures::rows_too_large()),
             error if pending.is_batched() => batched_attempt_error(node, error),
-            ForwardError::Differs => AttemptError::Final(failures::rows_lost(pending.seen.count)),
+            ForwardError::ReplayMismatch => AttemptError::Final(failures::rows_lost(pending.seen.count)),
             error => self.attempt_error(node, error),
         };
         if matches!(attempt_error, AttemptError::Failed(_)) && Box::pin(forwarded.forward.rollback()).await {
@@ -94,7 +94,7 @@ impl ClientSession {
 fn batched_attempt_error(node: u64, error: ForwardError) -> AttemptError<Failure> {
     match error {
         ForwardError::Remote(failure) if failure.code == codes::NOT_A_LEADER => AttemptError::NotDone,
-        ForwardError::Lost(reason) => AttemptError::Final(failures::unknown_batches(node, &reason)),
+        ForwardError::Lost(reason) => AttemptError::Final(failures::batch_outcome_unknown(node, &reason)),
         error => AttemptError::Final(error.into_failure(node)),
     }
 }

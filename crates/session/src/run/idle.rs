@@ -17,9 +17,9 @@ use crate::failures::{self, timed_out};
 impl ClientSession {
     /// Waits for a timeout or termination, then drops the open work and saves the reason for the next
     /// request.
-    pub(super) async fn end_when_due(&mut self) -> Infallible {
+    pub(super) async fn expire_when_due(&mut self) -> Infallible {
         if self.open.is_some() || self.results.len() > 0 {
-            let (until, by_client) = self.open_until();
+            let (until, by_client) = self.open_deadline();
             let time = async {
                 match until {
                     Some(until) => tokio::time::sleep_until(until.into()).await,
@@ -54,11 +54,11 @@ impl ClientSession {
     }
 
     /// Returns the deadline of the open transaction or result, if any, and whether the client set it.
-    fn open_until(&self) -> (Option<Instant>, bool) {
+    fn open_deadline(&self) -> (Option<Instant>, bool) {
         let settings: Option<&TransactionSettings> = match &self.open {
             Some(open) => Some(&open.settings),
-            // An auto-commit write is committed before its rows are sent, so it has no time limit here. After
-            // a timeout the client would think that it had failed.
+            // An auto-commit write is committed before its rows are sent, so it has no time limit here. A
+            // timeout would wrongly imply failure.
             None => self.results.iter().find_map(|(_, result)| match result {
                 ResultState::Running(running) if running.read => Some(&*running.settings),
                 _ => None,

@@ -66,15 +66,16 @@ impl ClientSession {
         &self,
         admitted: &mut Admitted,
     ) -> Result<WriteTarget, AttemptError<Failure>> {
-        if let there @ WriteTarget::Remote(_) = self.write_target(&admitted.settings.database)? {
-            return Ok(there);
+        if let target @ WriteTarget::Remote(_) = self.write_target(&admitted.settings.database)? {
+            return Ok(target);
         }
-        let (replica, own) = (&admitted.settings.database.replica, self.client.node_context.settings.node);
+        let (replica, local_id) =
+            (&admitted.settings.database.replica, self.client.node_context.settings.node);
         let has_caught_up =
-            || replica.with_published(|now| now.leader.is_none_or(|leader| leader.node == own));
+            || replica.with_published(|now| now.leader.is_none_or(|leader| leader.node == local_id));
         if !has_caught_up() {
             let mut applied = replica.changed();
-            // The writer decides what happens if that takes longer.
+            // On timeout, defer to the writer.
             let waiting = tokio::time::timeout(REPLAN_WAIT, applied.wait_for(|_| has_caught_up()));
             drop(self.client.interrupt.guard(Box::pin(waiting)).await.map_err(AttemptError::Failed)?);
         }
@@ -84,13 +85,13 @@ impl ClientSession {
 
     /// Returns where writes to a database go now. Fails with `NotDone` if no leader is known.
     pub(super) fn write_target(&self, database: &Database) -> Result<WriteTarget, AttemptError<Failure>> {
-        let own = self.client.node_context.settings.node;
+        let local_id = self.client.node_context.settings.node;
         match database.raft.current_leader() {
             None => Err(AttemptError::NotDone),
-            Some(node) if node == own => Ok(WriteTarget::Local),
+            Some(node) if node == local_id => Ok(WriteTarget::Local),
             // The forwarding member finds the leader itself, which prevents forwarding loops.
             Some(node) if self.client.info.forwarded_by.is_some() => {
-                Err(AttemptError::Final(failures::not_a_leader(own, node)))
+                Err(AttemptError::Final(failures::not_a_leader(local_id, node)))
             }
             Some(node) => Ok(WriteTarget::Remote(node)),
         }
@@ -144,7 +145,7 @@ impl ClientSession {
     pub(super) fn attempt_error(&self, node: MemberId, error: ForwardError) -> AttemptError<Failure> {
         match error {
             ForwardError::Remote(failure) if failure.reports_commit() => AttemptError::Final(failure),
-            ForwardError::Remote(failure) if failures::is_not_done(&failure) => AttemptError::NotDone,
+            ForwardError::Remote(failure) if failures::had_no_effect(&failure) => AttemptError::NotDone,
             ForwardError::Remote(failure) if failure.code == codes::KEY_OUTDATED => AttemptError::StaleKey,
             ForwardError::Remote(failure) if failure.code != codes::COMMIT_FAILED => {
                 AttemptError::Failed(failure)
@@ -155,12 +156,12 @@ impl ClientSession {
             }
             ForwardError::Invalid(failure) | ForwardError::NoMemory(failure) => AttemptError::Failed(failure),
             ForwardError::CommittedElsewhere => AttemptError::Final(failures::unknown()),
-            ForwardError::Differs => AttemptError::Final(failures::replay_mismatch()),
+            ForwardError::ReplayMismatch => AttemptError::Final(failures::replay_mismatch()),
         }
     }
 
     /// Classifies a failure to connect to another member. Nothing was sent.
-    pub(super) fn unopened(node: MemberId, error: ForwardError) -> AttemptError<Failure> {
+    pub(super) fn connect_error(node: MemberId, error: ForwardError) -> AttemptError<Failure> {
         match error {
             ForwardError::Lost(reason) => {
                 tracing::debug!(node, %reason, "a write could not be forwarded yet");

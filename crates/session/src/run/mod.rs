@@ -4,8 +4,7 @@
 //!
 //! 1. `backend.rs` creates a [`ClientSession`] per connection. `contained.rs` wraps it so that a panic fails
 //!    only the statement.
-//! 2. RUN has `crate::admit` resolve and admit the statement. The result is a *pending* statement (`statement.rs`).
-//!    Nothing has run yet.
+//! 2. RUN admits the statement (`crate::admit`), leaving it *pending* (`statement.rs`). Nothing has run yet.
 //! 3. The first PULL or DISCARD starts the statement:
 //!    - An auto-commit read gets a view that is fresh enough, and runs on it (`read.rs`). Its metadata can ask for
 //!      another view (`time_travel.rs`).
@@ -20,7 +19,7 @@
 //! 4. Each PULL sends rows (`result.rs`). A long read is streamed from a pool thread (`stream.rs`). The final
 //!    response contains the summary (`summary.rs`, `timeline.rs`, `summary_keys.rs`).
 //!
-//! If a transaction already committed under the same key, its stored results are replayed (`repeated.rs`).
+//! If a transaction already committed under the same key, its stored results are replayed (`duplicate.rs`).
 //! `results.rs` tracks open results, `idle.rs` times out idle work, and `commands.rs` announces catalog
 //! changes.
 //!
@@ -43,13 +42,13 @@ mod batches;
 pub(crate) mod commands;
 mod composite;
 mod contained;
+mod duplicate;
 mod forwarded;
 mod idle;
 mod leader;
 mod pipeline;
 mod read;
 mod remote;
-mod repeated;
 mod result;
 mod results;
 mod statement;
@@ -77,7 +76,7 @@ use self::pipeline::{Pipeline, Submitted};
 use self::result::Rows;
 use self::results::Results;
 use self::statement::{Pending, ResultState};
-use self::summary_keys::WORDS;
+use self::summary_keys::KEYS;
 use self::transaction::{ExplicitTransaction, Mode, Writing};
 use crate::admit::client::ClientContext;
 use crate::admit::{Admitted, Execution, TransactionScope};
@@ -146,7 +145,7 @@ impl Session for ClientSession {
         if settings.unnamed {
             reply.insert(Arc::from("db"), Value::String(Arc::clone(&settings.database.name)));
         }
-        let mode = self.mode_of(&settings, &options);
+        let mode = self.transaction_mode(&settings, &options);
         let open =
             ExplicitTransaction::new(settings, options, mode, &self.client.node_context.shares.transactions)?;
         self.client.registration.begin(&open.settings.database.name, &open.options);
@@ -213,14 +212,14 @@ impl Session for ClientSession {
         loop {
             self.start(qid).await?;
             // If a leader was lost during this call, the client has received some of the `n` rows already.
-            let left = n.map(|n| n.saturating_sub(self.sent(qid).saturating_sub(before)));
+            let remaining = n.map(|n| n.saturating_sub(self.sent(qid).saturating_sub(before)));
             if let PullAttempt::Remote(reply) =
-                self.pull_once(qid, left, discard, records, &mut retry_until).await?
+                self.pull_once(qid, remaining, discard, records, &mut retry_until).await?
             {
                 if matches!(reply, PullReply::Done(_)) {
                     self.finish_result(qid);
                     if self.open.is_none() {
-                        self.follow_forwarded_command().await;
+                        self.await_forwarded_command().await;
                     }
                 }
                 return Ok(reply);
@@ -267,7 +266,7 @@ impl Session for ClientSession {
             return Err(failures::invalid("There is no open transaction."));
         };
         if self.client.needs_login(&open.settings) {
-            return Err(failures::rights_changed());
+            return Err(failures::privileges_changed());
         }
         if let Mode::Composite(transaction) = &open.mode {
             // Each part checks privileges on its own database.
@@ -281,18 +280,18 @@ impl Session for ClientSession {
         }
         let settings = Arc::clone(&open.settings);
         // If another member has forwarded the transaction, that member announces its commands and waits.
-        let awaited = if forwarding.is_none() { std::mem::take(&mut open.awaited) } else { Vec::new() };
+        let wait_for = if forwarding.is_none() { std::mem::take(&mut open.wait_for) } else { Vec::new() };
         let announces = forwarding.is_none() && open.changes_system;
         let index = Box::pin(self.commit_open(open, forwarding)).await;
         self.client.audit_changes(&index);
-        self.client.written_at = Instant::now();
+        self.client.last_write_at = Instant::now();
         self.client.registration.end(true);
         let (index, mut members_not_reached) = (index?, Vec::new());
         if announces {
             members_not_reached = Box::pin(self.client.node_context.announce_catalog(index)).await;
         }
-        for awaited in &awaited {
-            Box::pin(self.client.wait_for_change(awaited)).await?;
+        for wait_for in &wait_for {
+            Box::pin(self.client.wait_for_target(wait_for)).await?;
         }
         Ok(CommitReply { bookmark: settings.bookmark_at(index), members_not_reached })
     }
@@ -310,7 +309,7 @@ impl Session for ClientSession {
     }
 
     async fn wait_while_idle(&mut self) -> Infallible {
-        self.end_when_due().await
+        self.expire_when_due().await
     }
 
     fn interrupter(&self) -> Arc<dyn Fn() + Send + Sync> {
@@ -330,7 +329,7 @@ impl ClientSession {
         self.open.as_ref().map(|open| TransactionScope {
             settings: &open.settings,
             options: &open.options,
-            is_untouched: open.is_untouched() && self.results.len() == 0,
+            is_unused: open.is_unused() && self.results.len() == 0,
             changes_system: open.changes_system,
         })
     }
@@ -344,7 +343,7 @@ impl ClientSession {
     }
 
     async fn reset_all(&mut self) {
-        self.client.written_at = Instant::now();
+        self.client.last_write_at = Instant::now();
         self.results.clear();
         self.pipeline.clear();
         if let Some(open) = self.open.take() {
@@ -384,11 +383,11 @@ impl ClientSession {
         self.client.registration.run(database, &pending.admitted.query, metadata, self.results.len());
         let mut extra = Map::with_capacity(2);
         let first_ms = pending.started.elapsed().as_millis() as i64;
-        WORDS.with(|words| {
+        KEYS.with(|keys| {
             if pending.admitted.settings.unnamed && pending.options.is_some() {
-                extra.insert(Arc::clone(&words.db), summary_keys::value(database));
+                extra.insert(Arc::clone(&keys.db), summary_keys::value(database));
             }
-            extra.insert(Arc::clone(&words.t_first), Value::Integer(first_ms));
+            extra.insert(Arc::clone(&keys.t_first), Value::Integer(first_ms));
         });
         let qid = self.next_qid;
         self.next_qid += 1;
@@ -430,15 +429,15 @@ impl ClientSession {
                 Err(failures::invalid("The result has not been started; this is a bug."))
             }
             Some(ResultState::Running(running)) => {
-                if running.rows.are_missing && !discard {
-                    return Err(failures::rows_not_kept(running.index));
+                if running.rows.is_unavailable && !discard {
+                    return Err(failures::rows_not_retained(running.index));
                 }
-                // An auto-commit write is committed before its rows are sent. After a timeout the client
-                // would think that it had failed.
+                // An auto-commit write is committed before its rows are sent. A timeout would wrongly imply
+                // failure.
                 let deadline = running.settings.deadline.filter(|_| running.read || !auto_commit);
-                let emitting = until(deadline, running.rows.emit(n, discard, records));
-                let Ok(more) = interrupt.guard(emitting).await else { return Err(self.interrupted()) };
-                if more.map_err(|error| running.failure(&error))? {
+                let emitting = with_deadline(deadline, running.rows.emit(n, discard, records));
+                let Ok(has_more) = interrupt.guard(emitting).await else { return Err(self.interrupted()) };
+                if has_more.map_err(|error| running.failure(&error))? {
                     return Ok(PullAttempt::Remote(PullReply::HasMore));
                 }
                 if let Some(transaction) = running.composite.take() {
@@ -488,7 +487,7 @@ impl ClientSession {
                 let database = &pending.admitted.settings.database;
                 let published = database.published();
                 let rows = Rows::buffered(Vec::new(), published.view.clone(), Arc::clone(&database.uuid));
-                ResultState::Running(pending.running(rows, published.position()))
+                ResultState::Running(pending.into_running(rows, published.position()))
             }
             Execution::OnComposite => {
                 // After a failure the transaction is dropped, with all its parts.
@@ -523,13 +522,13 @@ impl ClientSession {
     /// Returns the value encoding for this client.
     fn dialect(&self) -> Dialect {
         let (major, minor) = self.client.info.version;
-        Dialect::of(Version::new(major, minor), self.client.info.utc_datetimes)
+        Dialect::new(Version::new(major, minor), self.client.info.utc_datetimes)
     }
 
     fn finish_result(&mut self, qid: i64) {
         let finished = self.results.remove(&qid);
         if !matches!(&finished, Some(ResultState::Running(running)) if running.read) {
-            self.client.written_at = Instant::now();
+            self.client.last_write_at = Instant::now();
         }
         if let Some(ResultState::Forwarded(forwarded)) = finished {
             self.forwarder.release(forwarded.into_forward());
@@ -543,7 +542,7 @@ impl ClientSession {
 
 /// Waits until `deadline` for rows to be produced or sent, so that the timeout also applies to a stalled
 /// client.
-async fn until<T>(
+async fn with_deadline<T>(
     deadline: Option<Instant>,
     emitting: impl Future<Output = Result<T, ExecError>>,
 ) -> Result<T, ExecError> {

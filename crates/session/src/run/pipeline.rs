@@ -74,8 +74,9 @@ impl Pipeline {
 
     /// Dequeues the statement for the current RUN. Returns it if it was already submitted.
     pub fn take(&mut self, query: &Arc<str>, parameters: &Arc<Map>) -> Option<Submitted> {
-        let is_target =
-            |known: (&Arc<str>, &Arc<Map>)| Arc::ptr_eq(known.0, query) && Arc::ptr_eq(known.1, parameters);
+        let is_target = |queued: (&Arc<str>, &Arc<Map>)| {
+            Arc::ptr_eq(queued.0, query) && Arc::ptr_eq(queued.1, parameters)
+        };
         if let Some(next) = self.submitted.front() {
             assert!(
                 is_target((&next.admitted.query, &next.admitted.parameters)),
@@ -121,16 +122,16 @@ impl ClientSession {
         let (cancel, now) = (self.new_cancel_flag(), now_ns());
         let first = self.statement_with(pending, cancel.clone(), now);
         let successors =
-            followers.iter().map(|(admitted, _)| self.statement_of(admitted, cancel.clone(), now));
+            followers.iter().map(|(admitted, _)| self.build_statement(admitted, cancel.clone(), now));
         let statements = std::iter::once(first).chain(successors).map(Arc::new).collect();
         let mut replies = database.writer.run_pipelined(statements);
-        let own = replies.pop_front();
+        let first_reply = replies.pop_front();
         for ((admitted, options), reply) in followers.into_iter().zip(replies) {
             self.pipeline.submitted.push_back(Submitted { admitted, options, reply });
         }
         self.pipeline.charge.take_if(|_| self.pipeline.submitted.is_empty());
-        match own {
-            Some(own) => own.await.unwrap_or(Reply::Rejected(Rejection::Unknown)),
+        match first_reply {
+            Some(first_reply) => first_reply.await.unwrap_or(Reply::Rejected(Rejection::Unknown)),
             None => Reply::Rejected(Rejection::Unknown),
         }
     }
@@ -183,8 +184,8 @@ mod tests {
             assert!(!was_skipped(&mut receiver), "the writer may still commit it");
             drop(sent.clone().map(|rejection| sender.send(Reply::Rejected(rejection))));
             assert_eq!(was_skipped(&mut receiver), expected);
-            let kept = sent.unwrap_or(Rejection::Unknown);
-            assert!(matches!(receiver.try_recv(), Ok(Reply::Rejected(rejection)) if rejection == kept));
+            let preserved = sent.unwrap_or(Rejection::Unknown);
+            assert!(matches!(receiver.try_recv(), Ok(Reply::Rejected(rejection)) if rejection == preserved));
         }
     }
 }

@@ -37,17 +37,17 @@ impl ClientSession {
         }
     }
 
-    /// Waits until this node has applied the log up to a read index, and returns its view. Without a `known` one, it asks the leader.
+    /// Waits until this node has applied the log up to a read index, and returns its view. Without a `known_index` one, it asks the leader.
     pub(super) async fn current_view(
         &self,
         settings: &TransactionSettings,
-        known: Option<(LogIndex, Option<Duration>)>,
+        known_index: Option<(LogIndex, Option<Duration>)>,
     ) -> Result<(Arc<Published>, ReadPosition), Failure> {
         let (database, timeout) = (&settings.database, self.client.node_context.settings.read_timeout);
-        let begun = Instant::now();
-        let is_confirmed = known.is_none();
-        let (requested, age) = match known {
-            Some(known) => known,
+        let started = Instant::now();
+        let is_confirmed = known_index.is_none();
+        let (requested, age) = match known_index {
+            Some(known_index) => known_index,
             None => {
                 let request = Box::pin(database.read_index());
                 let point = self.client.interrupt.guard(request).await?.map_err(|error| {
@@ -63,7 +63,7 @@ impl ClientSession {
             }
         };
         let with_position = |published: Arc<Published>| {
-            let staleness = age.map(|age| age + begun.elapsed());
+            let staleness = age.map(|age| age + started.elapsed());
             let position = ReadPosition { staleness, is_confirmed, ..published.position() };
             if published.is_closed { Err(closed(&database.name)) } else { Ok((published, position)) }
         };
@@ -92,8 +92,8 @@ impl ClientSession {
         let since = self.read_since(&pending);
         let is_long = loop {
             match self.try_read_published(&mut statement, &pending.admitted, since) {
-                Some(Ok((Some(rows), position))) => return Ok(pending.running(rows, position)),
-                Some(Ok((None, _))) => match statement.waits.sleep_left() {
+                Some(Ok((Some(rows), position))) => return Ok(pending.into_running(rows, position)),
+                Some(Ok((None, _))) => match statement.waits.remaining_sleep() {
                     Some(time) => self.sleep(&statement, time).await?,
                     None => break true,
                 },
@@ -123,7 +123,7 @@ impl ClientSession {
                 .guard(Box::pin(result::read(node_context, database, statement, view)))
                 .await?
         };
-        Ok(pending.running(rows.map_err(|error| from_exec_error(&error, timeout))?, position))
+        Ok(pending.into_running(rows.map_err(|error| from_exec_error(&error, timeout))?, position))
     }
 
     /// Returns the earliest request time of a read index that can serve this read: after the read arrived and
@@ -132,14 +132,14 @@ impl ClientSession {
     /// Pipelined reads have all arrived by the time the first requests a read index, so they share it.
     fn read_since(&self, pending: &Pending) -> Instant {
         let received = pending.options.as_ref().and_then(|options| options.received);
-        received.map_or_else(Instant::now, |received| received.max(self.client.written_at))
+        received.map_or_else(Instant::now, |received| received.max(self.client.last_write_at))
     }
 
     /// Sleeps for a statement that calls `apoc.util.sleep`, without holding a thread. Ends at the deadline of
     /// the statement.
     async fn sleep(&self, statement: &Statement, time: Duration) -> Result<(), Failure> {
-        let left = |deadline: Instant| deadline.saturating_duration_since(Instant::now());
-        let time = statement.deadline.map_or(time, |deadline| time.min(left(deadline)));
+        let remaining = |deadline: Instant| deadline.saturating_duration_since(Instant::now());
+        let time = statement.deadline.map_or(time, |deadline| time.min(remaining(deadline)));
         self.client.interrupt.guard(Box::pin(tokio::time::sleep(time))).await?;
         statement.waits.add_sleep(time.max(Duration::from_millis(1)));
         Ok(())

@@ -20,8 +20,8 @@ use samyama_replica::writer::{HeldTransaction, JobKind};
 use super::leader::WriteTarget;
 use super::statement::{Pending, ResultState, Running};
 use super::summary::stats;
-use super::summary_keys::WORDS;
-use super::transaction::{ExplicitTransaction, Mode, OpenTransaction, Writing, lost};
+use super::summary_keys::KEYS;
+use super::transaction::{ExplicitTransaction, Mode, OpenTransaction, Writing, failover_failure};
 use super::{ClientSession, PullAttempt};
 use crate::admit::Admitted;
 use crate::failures;
@@ -69,7 +69,7 @@ struct ResultEnd {
 }
 
 /// The location of a replayed transaction.
-pub(super) enum Moved {
+pub(super) enum ReplayTarget {
     Local(HeldTransaction),
     Remote(Box<ForwardConnection>),
 }
@@ -133,7 +133,7 @@ impl RemoteTransaction {
             None if n == Some(0) => PullReply::HasMore,
             None => self.forward.pull(statement, n, discard, records, &mut recorded.seen, delivered).await?,
         };
-        recorded.end = end_of(&reply, discard).or(recorded.end);
+        recorded.end = result_end(&reply, discard).or(recorded.end);
         Ok(reply)
     }
 
@@ -156,7 +156,7 @@ impl Transcript {
 
 impl RecordedStatement {
     /// Replays the statement on another connection, up to the last row that the client has.
-    async fn repeat(&mut self, forward: &mut ForwardConnection, number: usize) -> Result<(), ForwardError> {
+    async fn replay(&mut self, forward: &mut ForwardConnection, number: usize) -> Result<(), ForwardError> {
         forward.run(&self.admitted.query, &self.admitted.parameters, None)?;
         let mut seen = RecordDigest::default();
         let mut end = None;
@@ -166,28 +166,28 @@ impl RecordedStatement {
             let reply = forward.pull(number, n, false, &mut DiscardRecords, &mut seen, self.seen).await?;
             match reply {
                 PullReply::Done(summary) if self.end.is_none() => self.final_summary = Some(summary),
-                reply => end = end_of(&reply, false),
+                reply => end = result_end(&reply, false),
             }
         }
         if self.end.is_some_and(|end| end.discarded) && end.is_none() {
-            let nothing = RecordDigest::default();
-            end = end_of(
-                &forward.pull(number, None, true, &mut DiscardRecords, &mut seen, nothing).await?,
+            let empty = RecordDigest::default();
+            end = result_end(
+                &forward.pull(number, None, true, &mut DiscardRecords, &mut seen, empty).await?,
                 true,
             );
         }
-        if seen != self.seen || end != self.end { Err(ForwardError::Differs) } else { Ok(()) }
+        if seen != self.seen || end != self.end { Err(ForwardError::ReplayMismatch) } else { Ok(()) }
     }
 }
 
-fn end_of(reply: &PullReply, discarded: bool) -> Option<ResultEnd> {
+fn result_end(reply: &PullReply, discarded: bool) -> Option<ResultEnd> {
     match reply {
-        PullReply::Done(summary) => Some(ResultEnd { discarded, stats: stats_of(summary.get("stats")) }),
+        PullReply::Done(summary) => Some(ResultEnd { discarded, stats: stats_hash(summary.get("stats")) }),
         PullReply::HasMore => None,
     }
 }
 
-fn stats_of(stats: Option<&Value>) -> u128 {
+fn stats_hash(stats: Option<&Value>) -> u128 {
     Digest::default().value(stats.unwrap_or(&Value::Null)).finish()
 }
 
@@ -221,7 +221,10 @@ impl ClientSession {
         let interrupt = Arc::clone(&self.client.interrupt);
         let Some(mut open) = self.open.take() else { return Ok(PullAttempt::Retry) };
         let mut transaction = OpenTransaction { session: self, open: &mut open };
-        interrupt.guard(Box::pin(submit::resume(&mut transaction, retry_until))).await?.map_err(lost)?;
+        interrupt
+            .guard(Box::pin(submit::resume(&mut transaction, retry_until)))
+            .await?
+            .map_err(failover_failure)?;
         self.open = Some(open);
         Ok(PullAttempt::Retry)
     }
@@ -231,13 +234,15 @@ impl ClientSession {
         &mut self,
         open: &ExplicitTransaction,
         transcript: &mut Transcript,
-    ) -> Result<Moved, AttemptError<Failure>> {
+    ) -> Result<ReplayTarget, AttemptError<Failure>> {
         if let Some((node, sent_at)) = transcript.last_sent.take() {
             self.forwarder.check_retry(node, sent_at)?;
         }
         let moved = match self.write_target(&open.settings.database)? {
             WriteTarget::Remote(node) => self.run_transcript_at(node, open, transcript).await,
-            WriteTarget::Local => self.run_transcript_locally(open, transcript).await.map(Moved::Local),
+            WriteTarget::Local => {
+                self.run_transcript_locally(open, transcript).await.map(ReplayTarget::Local)
+            }
         };
         if moved.is_ok() {
             tracing::debug!("replayed a transaction after losing its leader");
@@ -250,19 +255,19 @@ impl ClientSession {
         node: MemberId,
         open: &ExplicitTransaction,
         transcript: &mut Transcript,
-    ) -> Result<Moved, AttemptError<Failure>> {
+    ) -> Result<ReplayTarget, AttemptError<Failure>> {
         let retrying = async {
             let mut forward = self.open_forward(node, &open.settings.database).await?;
             transcript.last_sent = Some((node, Instant::now()));
             forward.begin(&open.options)?;
             for (number, recorded) in transcript.statements.values_mut().enumerate() {
-                recorded.repeat(&mut forward, number).await?;
+                recorded.replay(&mut forward, number).await?;
             }
-            Ok::<_, ForwardError>(Moved::Remote(Box::new(forward)))
+            Ok::<_, ForwardError>(ReplayTarget::Remote(Box::new(forward)))
         };
         retrying.await.map_err(|error| match self.attempt_error(node, error) {
             AttemptError::NotDone | AttemptError::Unknown => AttemptError::NotDone,
-            // A statement that succeeded before has now failed or returned something else.
+            // A previously successful statement failed or returned a different result.
             _ => AttemptError::Final(failures::replay_mismatch()),
         })
     }
@@ -277,7 +282,7 @@ impl ClientSession {
         let mut held = HeldTransaction::new(None, writer.clone());
         let mut results = Vec::with_capacity(transcript.statements.len());
         for recorded in transcript.statements.values() {
-            let statement = self.statement_of(&recorded.admitted, self.new_cancel_flag(), open.began_ns);
+            let statement = self.build_statement(&recorded.admitted, self.new_cancel_flag(), open.started_ns);
             let (statement, transaction) = (Arc::new(statement), held.take());
             let response = match interpret(writer.run(JobKind::Step { statement, transaction }).await) {
                 Ok(Completion::Executed(response)) => *response,
@@ -289,13 +294,13 @@ impl ClientSession {
             };
             held = HeldTransaction::new(response.transaction, writer.clone());
             let Ok(result) = response.outcome else { return Err(failures::replay_mismatch().into()) };
-            let stats = WORDS.with(|words| stats(&result.counters, words)).map(Value::from);
+            let stats = KEYS.with(|keys| stats(&result.counters, keys)).map(Value::from);
             let pending = Pending::new(recorded.admitted.clone(), None, recorded.started);
-            let mut running = pending.written(result, response.index, response.leader);
+            let mut running = pending.finish_write(result, response.index, response.leader);
             let is_same =
                 running.rows.skip(recorded.seen, self.dialect(), open.settings.database.memory.for_output())
                     && recorded.end.is_none_or(|end| {
-                        (end.discarded || running.rows.is_over()) && end.stats == stats_of(stats.as_ref())
+                        (end.discarded || running.rows.is_done()) && end.stats == stats_hash(stats.as_ref())
                     });
             if !is_same {
                 return Err(failures::replay_mismatch().into());

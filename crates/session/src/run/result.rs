@@ -22,7 +22,7 @@ use crate::database::Database;
 use crate::forward::RecordDigest;
 use crate::limits::{INLINE_BATCH_BYTES_MAX, INLINE_READ_ROWS_MAX};
 use crate::node::NodeContext;
-use crate::shares::memory::Unsent;
+use crate::shares::memory::UnsentGuard;
 
 pub struct Rows {
     ready: VecDeque<Batch>,
@@ -33,15 +33,15 @@ pub struct Rows {
     /// The stream buffer permit for the current batch.
     capacity: Option<BufferPermit>,
     /// The memory of the rows that [`Rows::gather`] has waited for.
-    gathered: Vec<Unsent>,
+    gathered: Vec<UnsentGuard>,
     /// The reservation for a large, initially buffered result.
     pub reserved: Option<Reservation>,
-    /// The error of the statement, if it has failed after the `ready` rows.
+    /// The error that follows the `ready` rows, if any.
     failure: Option<ExecError>,
     /// See [`Statement::must_finish`].
     must_finish: bool,
     /// Whether this is a replayed result whose rows are unavailable.
-    pub are_missing: bool,
+    pub is_unavailable: bool,
     /// The number of rows that the client has received from another member. They are not resent.
     sent_before: u64,
     source: EntitySource,
@@ -53,7 +53,7 @@ pub struct Rows {
 /// Where a result's nodes and relationships are resolved: the statement's view or a stored result.
 enum EntitySource {
     /// There are no nodes or relationships among the rows.
-    Nothing,
+    Empty,
     Graph {
         view: View,
         uuid: Arc<str>,
@@ -64,7 +64,7 @@ enum EntitySource {
 impl EntitySource {
     fn with<T>(&self, work: impl FnOnce(&dyn Entities) -> T) -> T {
         match self {
-            EntitySource::Nothing => work(&NoEntities),
+            EntitySource::Empty => work(&NoEntities),
             EntitySource::Graph { view, uuid } => work(&GraphEntities { graph: view, uuid }),
             EntitySource::Stored(stored_entities) => work(stored_entities),
         }
@@ -73,16 +73,19 @@ impl EntitySource {
 
 impl Rows {
     pub fn buffered(batches: Vec<Batch>, view: View, uuid: Arc<str>) -> Self {
-        Self::of(batches.into(), EntitySource::Graph { view, uuid })
+        Self::with_source(batches.into(), EntitySource::Graph { view, uuid })
     }
 
     /// Creates a result from stored rows. `rows` is None if they cannot be replayed.
     pub fn from_stored(rows: Option<Batch>, stored_entities: StoredEntities) -> Self {
-        let are_missing = rows.is_none();
-        Self { are_missing, ..Self::of(rows.into_iter().collect(), EntitySource::Stored(stored_entities)) }
+        let is_unavailable = rows.is_none();
+        Self {
+            is_unavailable,
+            ..Self::with_source(rows.into_iter().collect(), EntitySource::Stored(stored_entities))
+        }
     }
 
-    fn of(ready: VecDeque<Batch>, source: EntitySource) -> Self {
+    fn with_source(ready: VecDeque<Batch>, source: EntitySource) -> Self {
         Self {
             ready,
             skip: 0,
@@ -92,7 +95,7 @@ impl Rows {
             reserved: None,
             failure: None,
             must_finish: false,
-            are_missing: false,
+            is_unavailable: false,
             sent_before: 0,
             source,
             profile: None,
@@ -104,7 +107,7 @@ impl Rows {
     pub fn skip(&mut self, delivered: RecordDigest, dialect: Dialect, mut memory: OutputMemory) -> bool {
         let (mut seen, mut bytes) = (RecordDigest::default(), Vec::new());
         while seen.count < delivered.count {
-            let Some(batch) = self.ready.front().filter(|_| !self.are_missing) else { return false };
+            let Some(batch) = self.ready.front().filter(|_| !self.is_unavailable) else { return false };
             if self.skip >= batch.rows {
                 self.skip = 0;
                 self.ready.pop_front();
@@ -131,7 +134,7 @@ impl Rows {
     }
 
     /// Returns whether all rows were sent. Only valid without a stream.
-    pub fn is_over(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         self.ready.iter().map(|batch| batch.rows).sum::<usize>() <= self.skip
     }
 
@@ -148,13 +151,13 @@ impl Rows {
         if discard && n.is_none() && self.cancel_remaining() {
             return Ok(false);
         }
-        let (mut left, mut slice) = (n.unwrap_or(u64::MAX), TimeSlice::start());
+        let (mut remaining, mut slice) = (n.unwrap_or(u64::MAX), TimeSlice::start());
         loop {
             let Some(batch) = self.ready.front() else {
                 match self.fill().await {
                     Ok(true) => continue,
                     Ok(false) => return Ok(false),
-                    Err(error) if left == 0 => {
+                    Err(error) if remaining == 0 => {
                         self.failure = Some(error);
                         return Ok(true);
                     }
@@ -167,10 +170,11 @@ impl Rows {
                 self.capacity = None;
                 continue;
             }
-            if left == 0 {
+            if remaining == 0 {
                 return Ok(true);
             }
-            let end = batch.rows.min(self.skip.saturating_add(usize::try_from(left).unwrap_or(usize::MAX)));
+            let end =
+                batch.rows.min(self.skip.saturating_add(usize::try_from(remaining).unwrap_or(usize::MAX)));
             let mut next = if discard { end } else { self.skip };
             let mut encode = |entities: &dyn Entities| {
                 // A single row may be very large, so the buffer is checked after each row.
@@ -185,7 +189,7 @@ impl Rows {
                 self.source.with(encode);
             }
             self.any |= next > self.skip;
-            left -= (next - self.skip) as u64;
+            remaining -= (next - self.skip) as u64;
             self.skip = next;
             if !discard && records.flush_if_full().await.is_err() {
                 // The client disconnected, so cancel the statement.
@@ -226,7 +230,7 @@ impl Rows {
         if self.must_finish && (self.stream.is_some() || self.failure.is_some()) {
             return false;
         }
-        self.any |= self.stream.is_some() || !self.is_over();
+        self.any |= self.stream.is_some() || !self.is_done();
         self.ready.clear();
         (self.skip, self.stream, self.capacity, self.failure) = (0, None, None, None);
         true
@@ -270,20 +274,25 @@ pub fn read_inline(
     let (profile, failure) = match result {
         Ok(_) if rows > INLINE_READ_ROWS_MAX => return Ok(None),
         Ok(done) => (done.profile, None),
-        Err(error) if engine::is_budget_spent(&error) => return Ok(None),
+        Err(error) if engine::is_budget_exceeded(&error) => return Ok(None),
         Err(error) if rows == 0 => return Err(error),
         Err(error) => (None, Some(error)),
     };
     let has_entities = |batch: &Batch| batch.values.iter().any(engine::has_entities);
     let source = if batches.iter().any(has_entities) {
         EntitySource::Graph {
-            view: statement.security.sees(view).into_owned(),
+            view: statement.security.visible_view(view).into_owned(),
             uuid: Arc::clone(&database.uuid),
         }
     } else {
-        EntitySource::Nothing
+        EntitySource::Empty
     };
-    Ok(Some(Rows { profile, failure, must_finish: statement.must_finish(), ..Rows::of(batches, source) }))
+    Ok(Some(Rows {
+        profile,
+        failure,
+        must_finish: statement.must_finish(),
+        ..Rows::with_source(batches, source)
+    }))
 }
 
 /// Runs a read on a view: on this thread if it is short, otherwise on the pool.
@@ -308,7 +317,7 @@ pub async fn read_on_pool(
 ) -> Result<Rows, ExecError> {
     let uuid = Arc::clone(&database.uuid);
     let must_finish = statement.must_finish();
-    let seen = statement.security.sees(&view).into_owned();
+    let visible = statement.security.visible_view(&view).into_owned();
     let stream = Stream::start(node_context, database, statement, view).await?;
-    Ok(Rows { stream: Some(stream), must_finish, ..Rows::buffered(Vec::new(), seen, uuid) })
+    Ok(Rows { stream: Some(stream), must_finish, ..Rows::buffered(Vec::new(), visible, uuid) })
 }

@@ -11,7 +11,7 @@ impl<T> Default for Results<T> {
 
 impl<T> Results<T> {
     fn position(&self, number: i64) -> Option<usize> {
-        self.0.iter().rposition(|(known, _)| *known == number)
+        self.0.iter().rposition(|(id, _)| *id == number)
     }
 
     pub fn len(&self) -> usize {
@@ -31,7 +31,7 @@ impl<T> Results<T> {
         match self.position(number) {
             Some(position) => self.0[position].1 = result,
             None => {
-                let position = self.0.partition_point(|(known, _)| *known < number);
+                let position = self.0.partition_point(|(id, _)| *id < number);
                 self.0.insert(position, (number, result));
             }
         }

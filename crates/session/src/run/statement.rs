@@ -70,7 +70,7 @@ pub struct Running {
     /// The user on whose behalf it runs.
     pub security: SecurityContext,
     /// Whether this is a replay of a stored result.
-    pub repeated: bool,
+    pub is_replay: bool,
     /// The bookmark, if it covers databases other than the statement's own.
     pub bookmark: Option<Arc<str>>,
     /// The transaction on a composite database that ends with the last row.
@@ -106,7 +106,7 @@ impl Pending {
     }
 
     /// Creates the result of a read at `position`.
-    pub fn running(self: Box<Self>, rows: Rows, position: ReadPosition) -> Box<Running> {
+    pub fn into_running(self: Box<Self>, rows: Rows, position: ReadPosition) -> Box<Running> {
         let Pending { admitted: Admitted { prepared, settings, security, charge, .. }, started, .. } = *self;
         Box::new(Running {
             profile: rows.profile.clone(),
@@ -120,7 +120,7 @@ impl Pending {
             is_confirmed: position.is_confirmed,
             read: true,
             security,
-            repeated: false,
+            is_replay: false,
             bookmark: None,
             composite: None,
             started,
@@ -130,16 +130,16 @@ impl Pending {
     }
 
     /// Creates the result of a statement that ran on the local writer.
-    pub fn written(&self, result: WriteResult, index: LogIndex, leader: Leadership) -> Running {
+    pub fn finish_write(&self, result: WriteResult, index: LogIndex, leader: Leadership) -> Running {
         let view = result.entities.unwrap_or_default();
         let mut rows = Rows::buffered(result.rows, view, Arc::clone(&self.admitted.settings.database.uuid));
         rows.reserved = result.rows_memory;
-        let done = self.done(rows, result.counters, index);
+        let done = self.finish_at(rows, result.counters, index);
         Running { profile: result.profile, leader: Some(leader), ..done }
     }
 
     /// Replays the result stored under the same key.
-    pub fn replayed(&self, stored: StoredResult, index: LogIndex) -> Running {
+    pub fn replay(&self, stored: StoredResult, index: LogIndex) -> Running {
         let stored_entities =
             stored.stored_entities.with_uuid(Arc::clone(&self.admitted.settings.database.uuid));
         let Admitted { prepared, settings, security, .. } = &self.admitted;
@@ -149,11 +149,11 @@ impl Pending {
             || security.read_scope().covers(stored.scope)
             || security.exact_scope() == stored.scope;
         let rows = Rows::from_stored(stored.rows.filter(|_| is_visible), stored_entities);
-        Running { repeated: true, ..self.done(rows, stored.counters, index) }
+        Running { is_replay: true, ..self.finish_at(rows, stored.counters, index) }
     }
 
     /// Creates the result of a write that took effect at `index`.
-    pub fn done(&self, rows: Rows, counters: Counters, index: LogIndex) -> Running {
+    pub fn finish_at(&self, rows: Rows, counters: Counters, index: LogIndex) -> Running {
         Running {
             rows,
             profile: None,
@@ -166,7 +166,7 @@ impl Pending {
             is_confirmed: false,
             read: false,
             security: self.admitted.security.clone(),
-            repeated: false,
+            is_replay: false,
             bookmark: None,
             composite: None,
             started: self.started,
@@ -189,7 +189,7 @@ impl Running {
             return Ok(());
         }
         self.charges.1 =
-            Some(if is_committed { database.memory.charge_anyway(bytes) } else { database.charge(bytes)? });
+            Some(if is_committed { database.memory.force_charge(bytes) } else { database.charge(bytes)? });
         Ok(())
     }
 
@@ -213,7 +213,7 @@ impl Running {
             settings: &self.settings,
             counters: self.counters,
             profile,
-            any_row: self.rows.any,
+            has_rows: self.rows.any,
             columns: self.prepared.fields.len(),
             index: self.index,
             leader: self.leader,
@@ -221,7 +221,7 @@ impl Running {
             is_confirmed: self.is_confirmed,
             read: self.read,
             security: &self.security,
-            repeated: self.repeated,
+            is_replay: self.is_replay,
             bookmark: self.bookmark.as_ref(),
             auto_commit,
             started: self.started,
@@ -241,7 +241,7 @@ impl ClientSession {
         cancel: CancelFlag,
         transaction_ns: i128,
     ) -> Statement {
-        let mut statement = self.statement_of(&pending.admitted, cancel, transaction_ns);
+        let mut statement = self.build_statement(&pending.admitted, cancel, transaction_ns);
         // The statement was forwarded to another member before this node became leader.
         if let Some(forwarding) = pending.submission.retry_metadata() {
             statement.keys.forward = Some(forwarding.key);
@@ -251,7 +251,7 @@ impl ClientSession {
     }
 
     /// Builds the engine's statement.
-    pub(super) fn statement_of(
+    pub(super) fn build_statement(
         &self,
         admitted: &Admitted,
         cancel: CancelFlag,
@@ -286,11 +286,11 @@ impl ClientSession {
             security: security.clone(),
             waits: CompletedWaits::default(),
             origin: (prepared.plan.kind() != PlanKind::Read)
-                .then(|| Box::new(self.origin_of(admitted, transaction_ns))),
+                .then(|| Box::new(self.origin(admitted, transaction_ns))),
         }
     }
 
-    fn origin_of(&self, Admitted { settings, security, .. }: &Admitted, transaction_ns: i128) -> Origin {
+    fn origin(&self, Admitted { settings, security, .. }: &Admitted, transaction_ns: i128) -> Origin {
         let (client, logged_in) = (&self.client, self.client.identity.principal().user());
         Origin {
             user: security.user.clone(),

@@ -17,7 +17,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, mpsc};
 use crate::admit::databases::SessionDatabase;
 use crate::limits::{STREAM_BATCHES_MAX, STREAM_BYTES_MAX, STREAMS_WAITING_MAX};
 use crate::node::NodeContext;
-use crate::shares::memory::Unsent;
+use crate::shares::memory::UnsentGuard;
 use crate::shares::quota::{Permit, Quota};
 use crate::shares::tenant::Tenant;
 
@@ -30,12 +30,12 @@ pub enum Next {
 /// A batch's share of the stream buffer. Also counts it toward the node's unsent bytes.
 pub struct BufferPermit {
     _permit: OwnedSemaphorePermit,
-    pub unsent: Unsent,
+    pub unsent: UnsentGuard,
 }
 
 /// The receiving end of a stream.
 pub struct Stream {
-    pieces: mpsc::UnboundedReceiver<Result<Next, ExecError>>,
+    batches: mpsc::UnboundedReceiver<Result<Next, ExecError>>,
     capacity: Arc<Semaphore>,
     cancel: CancelFlag,
     has_ended: bool,
@@ -52,8 +52,8 @@ impl Stream {
         let shares = &node_context.shares;
         // A statement on a composite database waits for others, which need read threads themselves.
         let pool = if database.is_composite() { &shares.composites } else { &shares.read_threads };
-        let slot = super::until(statement.deadline, pool.acquire(&database.tenant).map(Ok)).await?;
-        let (sender, pieces) = mpsc::unbounded_channel();
+        let slot = super::with_deadline(statement.deadline, pool.acquire(&database.tenant).map(Ok)).await?;
+        let (sender, batches) = mpsc::unbounded_channel();
         let capacity = Arc::new(Semaphore::new(STREAM_BYTES_MAX));
         let cancel = statement.cancel.clone();
         let mut producer = Producer {
@@ -61,7 +61,7 @@ impl Stream {
             waiting: Arc::clone(&shares.streams_waiting),
             pool: Arc::clone(pool),
             runtime: Handle::current(),
-            pieces: sender,
+            batches: sender,
             capacity: Arc::clone(&capacity),
             slot: Some(slot),
             thread_memory: None,
@@ -71,13 +71,13 @@ impl Stream {
             let ended = engine::run_read(&statement, &view, RunOn::Pool, |batch| producer.send(batch));
             let ended = producer.rejection.take().map_or(ended, Err);
             // The reader may have been dropped.
-            drop(producer.pieces.send(ended.map(Next::End)));
+            drop(producer.batches.send(ended.map(Next::End)));
         });
-        Ok(Self { pieces, capacity, cancel, has_ended: false })
+        Ok(Self { batches, capacity, cancel, has_ended: false })
     }
 
     pub async fn next(&mut self) -> Result<Next, ExecError> {
-        let next = self.pieces.recv().await.unwrap_or_else(|| Err(pool_died()));
+        let next = self.batches.recv().await.unwrap_or_else(|| Err(pool_thread_exited()));
         self.has_ended = !matches!(next, Ok(Next::Rows(..)));
         next
     }
@@ -100,7 +100,7 @@ struct Producer {
     /// The quota of threads blocked on clients.
     waiting: Arc<Quota>,
     runtime: Handle,
-    pieces: mpsc::UnboundedSender<Result<Next, ExecError>>,
+    batches: mpsc::UnboundedSender<Result<Next, ExecError>>,
     capacity: Arc<Semaphore>,
     /// This thread's pool slot. None while it waits for the client.
     slot: Option<Permit>,
@@ -129,7 +129,7 @@ impl Producer {
             return false;
         };
         let capacity = BufferPermit { _permit: permit, unsent };
-        self.pieces.send(Ok(Next::Rows(batch, capacity))).is_ok()
+        self.batches.send(Ok(Next::Rows(batch, capacity))).is_ok()
     }
 
     /// Waits for buffer space. Returns None if the client disconnected or too many threads are already
@@ -166,7 +166,7 @@ fn too_many_waiting(tenant: &Tenant) -> ExecError {
     }
 }
 
-fn pool_died() -> ExecError {
+fn pool_thread_exited() -> ExecError {
     ExecError {
         kind: ErrorKind::Internal,
         code: codes::EXECUTION_FAILED,

@@ -11,7 +11,7 @@ use samyama_graph::{Map, Value};
 use samyama_raft::{Leadership, LogIndex};
 use samyama_replica::state::Published;
 
-use super::summary_keys::{WORDS, Words, value};
+use super::summary_keys::{KEYS, SummaryKeys, value};
 use crate::admit::options::TransactionSettings;
 use crate::database::bookmark::write_bookmark;
 
@@ -24,7 +24,7 @@ pub struct Summary<'a> {
     pub counters: Counters,
     pub profile: Option<Value>,
     /// Whether the result has at least one row.
-    pub any_row: bool,
+    pub has_rows: bool,
     pub columns: usize,
     /// The log index that was read or written, and the leader of that entry.
     pub index: LogIndex,
@@ -35,7 +35,7 @@ pub struct Summary<'a> {
     pub read: bool,
     pub security: &'a SecurityContext,
     /// Whether this is a replay of a stored result.
-    pub repeated: bool,
+    pub is_replay: bool,
     /// The bookmark, if it covers databases other than the statement's own.
     pub bookmark: Option<&'a Arc<str>>,
     /// Only auto-commit statements have a bookmark in their summary.
@@ -50,66 +50,67 @@ fn describes_graph(notification: &Notification) -> bool {
 
 impl Summary<'_> {
     pub fn into_map(self) -> Map {
-        WORDS.with(|words| self.map(words))
+        KEYS.with(|keys| self.map(keys))
     }
 
-    fn map(&self, words: &Words) -> Map {
+    fn map(&self, keys: &SummaryKeys) -> Map {
         let mut map = Map::with_capacity(8);
         let database = &self.settings.database.name;
         // The frequent keys are inserted in sorted order, so that the map never has to move an entry.
         let mut put = |key: &Arc<str>, value: Value| map.insert(Arc::clone(key), value);
         if self.auto_commit {
-            let own = || match self.settings.other_bookmarks {
+            let build = || match self.settings.other_bookmarks {
                 Some(_) => Value::String(self.settings.bookmark_at(self.index)),
                 None => {
                     bookmark(&self.settings.database.bookmark_prefix, self.index.max(self.settings.bookmark))
                 }
             };
-            put(&words.bookmark, self.bookmark.map_or_else(own, value));
+            put(&keys.bookmark, self.bookmark.map_or_else(build, value));
         }
-        put(&words.db, value(database));
-        if let Some(stats) = stats(&self.counters, words) {
-            put(&words.stats, stats.into());
+        put(&keys.db, value(database));
+        if let Some(stats) = stats(&self.counters, keys) {
+            put(&keys.stats, stats.into());
         }
         match (self.plan.mode(), &self.profile) {
-            (PlanMode::Explain, _) => put(&Arc::from("plan"), self.redacted(self.plan.describe())),
-            (PlanMode::Profile, Some(profile)) => put(&Arc::from("profile"), self.redacted(profile.clone())),
+            (PlanMode::Explain, _) => put(&Arc::from("plan"), self.redact(self.plan.describe())),
+            (PlanMode::Profile, Some(profile)) => put(&Arc::from("profile"), self.redact(profile.clone())),
             _ => {}
         }
-        let notifications = self.notifications.iter().chain(self.warning).filter(|n| shown(n, self.settings));
-        let notifications = notifications.filter(|n| !describes_graph(n) || self.sees_whole_graph());
+        let notifications =
+            self.notifications.iter().chain(self.warning).filter(|n| is_enabled(n, self.settings));
+        let notifications = notifications.filter(|n| !describes_graph(n) || self.can_read_whole_graph());
         let (mut statuses, mut old): (Vec<Value>, Vec<Value>) = Default::default();
         for notification in notifications {
             statuses.push(as_status(notification).into());
             old.push(as_notification(notification).into());
         }
         if old.is_empty() {
-            put(&words.statuses, self.outcome().in_memory(database, words));
+            put(&keys.statuses, self.outcome().cached_status(database, keys));
         } else {
-            statuses.insert(0, self.outcome().status(words).into());
-            put(&words.statuses, statuses.into());
+            statuses.insert(0, self.outcome().status(keys).into());
+            put(&keys.statuses, statuses.into());
             put(&Arc::from("notifications"), old.into());
         }
-        put(&words.t_last, Value::Integer(self.started.elapsed().as_millis() as i64));
-        put(&words.type_, value(kind_name(self.plan, words)));
+        put(&keys.t_last, Value::Integer(self.started.elapsed().as_millis() as i64));
+        put(&keys.type_, value(kind_name(self.plan, keys)));
         map
     }
 
     /// Redacts a plan description for this client.
-    fn redacted(&self, plan: Value) -> Value {
+    fn redact(&self, plan: Value) -> Value {
         // Row estimates are derived from the whole graph.
-        if self.sees_whole_graph() { plan } else { without_estimates(plan) }
+        if self.can_read_whole_graph() { plan } else { without_estimates(plan) }
     }
 
-    fn sees_whole_graph(&self) -> bool {
-        let sees_all = |published: &Published| self.security.sees_all_of(&published.view);
+    fn can_read_whole_graph(&self) -> bool {
+        let sees_all = |published: &Published| self.security.can_read_all(&published.view);
         self.settings.database.replica.with_published(sees_all)
     }
 
-    fn outcome(&self) -> StatusFacts {
-        StatusFacts {
+    fn outcome(&self) -> StatusInputs {
+        StatusInputs {
             has_columns: self.columns > 0,
-            any_row: self.any_row,
+            has_rows: self.has_rows,
             level: match self.settings.level {
                 ReadLevel::Lease if self.is_confirmed => ReadLevel::Linearizable,
                 level if self.read => level,
@@ -118,7 +119,7 @@ impl Summary<'_> {
             index: self.index,
             leader: self.leader,
             staleness_ms: self.staleness.map(|age| age.as_millis() as u64),
-            repeated: self.repeated,
+            is_replay: self.is_replay,
         }
     }
 }
@@ -127,8 +128,8 @@ impl Summary<'_> {
 fn without_estimates(plan: Value) -> Value {
     match plan {
         Value::Map(map) => {
-            let kept = map.iter().filter(|(key, _)| key.as_ref() != "EstimatedRows");
-            Map::from_pairs(kept.map(|(key, value)| (Arc::clone(key), without_estimates(value.clone()))))
+            let entries = map.iter().filter(|(key, _)| key.as_ref() != "EstimatedRows");
+            Map::from_pairs(entries.map(|(key, value)| (Arc::clone(key), without_estimates(value.clone()))))
                 .into()
         }
         Value::List(items) => items.iter().cloned().map(without_estimates).collect::<Vec<_>>().into(),
@@ -162,17 +163,17 @@ impl<T: PartialEq> Memoized<T> {
 }
 
 /// This thread's memoized values. Between writes, all reads of a database have the same status and bookmark.
-struct Last {
-    outcome: Option<Memoized<StatusFacts>>,
+struct SummaryCache {
+    outcome: Option<Memoized<StatusInputs>>,
     bookmark: Option<Memoized<LogIndex>>,
 }
 
 thread_local! {
-    static LAST: RefCell<Last> = const { RefCell::new(Last { outcome: None, bookmark: None }) };
+    static CACHE: RefCell<SummaryCache> = const { RefCell::new(SummaryCache { outcome: None, bookmark: None }) };
 }
 
 fn bookmark(database: &Arc<str>, index: LogIndex) -> Value {
-    LAST.with_borrow_mut(|last| {
+    CACHE.with_borrow_mut(|last| {
         Memoized::get_or_compute(&mut last.bookmark, database, index, || {
             write_bookmark(database, index).into()
         })
@@ -182,50 +183,50 @@ fn bookmark(database: &Arc<str>, index: LogIndex) -> Value {
 /// The inputs of a result's status. Its diagnostic record reports the log index and leader that the result is
 /// based on.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct StatusFacts {
+struct StatusInputs {
     has_columns: bool,
-    any_row: bool,
+    has_rows: bool,
     level: ReadLevel,
     index: LogIndex,
     leader: Option<Leadership>,
     staleness_ms: Option<u64>,
     /// Whether this is a replay of a stored result.
-    repeated: bool,
+    is_replay: bool,
 }
 
-impl StatusFacts {
+impl StatusInputs {
     /// Returns a list that contains only the status of this outcome.
-    fn in_memory(self, database: &Arc<str>, words: &Words) -> Value {
-        LAST.with_borrow_mut(|last| {
+    fn cached_status(self, database: &Arc<str>, keys: &SummaryKeys) -> Value {
+        CACHE.with_borrow_mut(|last| {
             Memoized::get_or_compute(&mut last.outcome, database, self, || {
-                vec![Value::from(self.status(words))].into()
+                vec![Value::from(self.status(keys))].into()
             })
         })
     }
 
-    fn status(self, words: &Words) -> Map {
-        let (status, description) = match (self.has_columns, self.any_row) {
-            (false, _) => (&words.omitted, &words.omitted_text),
-            (_, true) => (&words.success, &words.success_text),
-            (_, false) => (&words.no_data, &words.no_data_text),
+    fn status(self, keys: &SummaryKeys) -> Map {
+        let (status, description) = match (self.has_columns, self.has_rows) {
+            (false, _) => (&keys.omitted, &keys.omitted_text),
+            (_, true) => (&keys.success, &keys.success_text),
+            (_, false) => (&keys.no_data, &keys.no_data_text),
         };
         let mut record = Map::with_capacity(4);
-        record.insert(Arc::clone(&words.index), Value::Integer(self.index as i64));
-        record.insert(Arc::clone(&words.level), value(level_name(self.level, words)));
+        record.insert(Arc::clone(&keys.index), Value::Integer(self.index as i64));
+        record.insert(Arc::clone(&keys.level), value(level_name(self.level, keys)));
         if let Some(leader) = self.leader {
-            record.insert(Arc::clone(&words.term), Value::Integer(leader.term as i64));
-            record.insert(Arc::clone(&words.leader), Value::Integer(leader.node as i64));
+            record.insert(Arc::clone(&keys.term), Value::Integer(leader.term as i64));
+            record.insert(Arc::clone(&keys.leader), Value::Integer(leader.node as i64));
         }
         if let Some(ms) = self.staleness_ms {
             record.insert(Arc::from("_samyama_staleness_ms"), Value::Integer(ms as i64));
         }
-        if self.repeated {
+        if self.is_replay {
             record.insert(Arc::from("_samyama_repeated"), Value::Boolean(true));
         }
         Map::from_pairs([
-            (Arc::clone(&words.gql_status), value(status)),
-            (Arc::clone(&words.status_description), value(description)),
-            (Arc::clone(&words.diagnostic_record), record.into()),
+            (Arc::clone(&keys.gql_status), value(status)),
+            (Arc::clone(&keys.status_description), value(description)),
+            (Arc::clone(&keys.diagnostic_record), record.into()),
         ])
     }
 }
@@ -234,29 +235,29 @@ fn pairs(pairs: impl IntoIterator<Item = (&'static str, Value)>) -> Map {
     Map::from_pairs(pairs.into_iter().map(|(key, value)| (Arc::from(key), value)))
 }
 
-fn kind_name<'w>(plan: &Plan, words: &'w Words) -> &'w Arc<str> {
+fn kind_name<'w>(plan: &Plan, keys: &'w SummaryKeys) -> &'w Arc<str> {
     match plan.kind() {
         // Neo4j gives this type to every statement that runs on `system`.
-        PlanKind::Read if plan.reads_system() => &words.schema,
-        PlanKind::Read => &words.read,
-        PlanKind::ReadWrite => &words.read_write,
-        PlanKind::Write => &words.write,
-        PlanKind::Schema => &words.schema,
+        PlanKind::Read if plan.reads_system() => &keys.schema,
+        PlanKind::Read => &keys.read,
+        PlanKind::ReadWrite => &keys.read_write,
+        PlanKind::Write => &keys.write,
+        PlanKind::Schema => &keys.schema,
     }
 }
 
-fn level_name(level: ReadLevel, words: &Words) -> &Arc<str> {
+fn level_name(level: ReadLevel, keys: &SummaryKeys) -> &Arc<str> {
     match level {
-        ReadLevel::Linearizable => &words.linearizable,
-        ReadLevel::Lease => &words.lease,
-        ReadLevel::Bounded => &words.bounded,
-        ReadLevel::Bookmark => &words.bookmarked,
-        ReadLevel::Stale => &words.stale,
+        ReadLevel::Linearizable => &keys.linearizable,
+        ReadLevel::Lease => &keys.lease,
+        ReadLevel::Bounded => &keys.bounded,
+        ReadLevel::Bookmark => &keys.bookmarked,
+        ReadLevel::Stale => &keys.stale,
     }
 }
 
 /// Returns the counters in the summary of a result.
-pub(super) fn counters_of(summary: &Map) -> Counters {
+pub(super) fn parse_counters(summary: &Map) -> Counters {
     let Some(Value::Map(stats)) = summary.get("stats") else { return Counters::default() };
     let mut counters = Counters::default();
     for (name, counter) in counters.by_name() {
@@ -268,16 +269,16 @@ pub(super) fn counters_of(summary: &Map) -> Counters {
 }
 
 /// Returns the counters that are not zero, or None if all are.
-pub(super) fn stats(counters: &Counters, words: &Words) -> Option<Map> {
+pub(super) fn stats(counters: &Counters, keys: &SummaryKeys) -> Option<Map> {
     if *counters == Counters::default() {
         return None;
     }
     let (mut stats, mut all) = (Map::with_capacity(6), *counters);
-    for (key, (_, count)) in words.counters.iter().zip(all.by_name()).filter(|(_, (_, count))| **count > 0) {
+    for (key, (_, count)) in keys.counters.iter().zip(all.by_name()).filter(|(_, (_, count))| **count > 0) {
         stats.insert(Arc::clone(key), Value::Integer(*count as i64));
     }
     if (Counters { system_updates: 0, ..all }) != Counters::default() {
-        stats.insert(Arc::clone(&words.contains_updates), Value::Boolean(true));
+        stats.insert(Arc::clone(&keys.contains_updates), Value::Boolean(true));
     }
     if counters.system_updates > 0 {
         stats.insert(Arc::from("contains-system-updates"), Value::Boolean(true));
@@ -285,8 +286,8 @@ pub(super) fn stats(counters: &Counters, words: &Words) -> Option<Map> {
     Some(stats)
 }
 
-/// Returns whether the client wants this notification.
-fn shown(notification: &Notification, settings: &TransactionSettings) -> bool {
+/// Returns whether the client's filter accepts this notification.
+fn is_enabled(notification: &Notification, settings: &TransactionSettings) -> bool {
     let severe = match settings.severity.as_deref() {
         Some("OFF") => false,
         Some("WARNING") => notification.severity.as_ref() == "WARNING",
@@ -347,30 +348,30 @@ mod tests {
     #[test]
     fn a_memoized_status_is_not_reused_for_another_outcome() {
         let leader = |term| Some(Leadership { term, node: 1 });
-        let first = StatusFacts {
+        let first = StatusInputs {
             has_columns: true,
-            any_row: true,
+            has_rows: true,
             level: ReadLevel::Linearizable,
             index: 7,
             leader: leader(1),
             staleness_ms: None,
-            repeated: false,
+            is_replay: false,
         };
         let others = [
-            StatusFacts { has_columns: false, ..first },
-            StatusFacts { any_row: false, ..first },
-            StatusFacts { level: ReadLevel::Stale, ..first },
-            StatusFacts { index: 8, ..first },
-            StatusFacts { leader: leader(2), ..first },
-            StatusFacts { leader: None, ..first },
-            StatusFacts { repeated: true, ..first },
-            StatusFacts { staleness_ms: Some(3), ..first },
+            StatusInputs { has_columns: false, ..first },
+            StatusInputs { has_rows: false, ..first },
+            StatusInputs { level: ReadLevel::Stale, ..first },
+            StatusInputs { index: 8, ..first },
+            StatusInputs { leader: leader(2), ..first },
+            StatusInputs { leader: None, ..first },
+            StatusInputs { is_replay: true, ..first },
+            StatusInputs { staleness_ms: Some(3), ..first },
         ];
         let database = Arc::from("films");
-        WORDS.with(|words| {
+        KEYS.with(|keys| {
             for other in others.into_iter().flat_map(|other| [first, first, other]) {
-                let fresh = Value::from(vec![Value::from(other.status(words))]);
-                assert_eq!(other.in_memory(&database, words), fresh, "{:?}", other.index);
+                let fresh = Value::from(vec![Value::from(other.status(keys))]);
+                assert_eq!(other.cached_status(&database, keys), fresh, "{:?}", other.index);
             }
         });
         for (name, index) in [("films", 7), ("films", 7), ("books", 7), ("films", 7), ("films", 8)] {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use samyama_exec::Counters;
 use samyama_graph::Value;
 
-macro_rules! words {
+macro_rules! keys {
     ($($name:ident = $text:expr),* $(,)?) => {
-        pub struct Words { pub counters: [Arc<str>; 12], $(pub $name: Arc<str>),* }
+        pub struct SummaryKeys { pub counters: [Arc<str>; 12], $(pub $name: Arc<str>),* }
 
         thread_local! {
             /// Cloning one of these only increments a reference count, which is faster than an allocation.
-            pub static WORDS: Words = Words {
+            pub static KEYS: SummaryKeys = SummaryKeys {
                 counters: Counters::default().by_name().map(|(name, _)| Arc::from(name)),
                 $($name: Arc::from($text)),*
             };
@@ -19,7 +19,7 @@ macro_rules! words {
     };
 }
 
-words! {
+keys! {
     // Keys of summaries.
     t_first = "t_first", t_last = "t_last", type_ = "type", bookmark = "bookmark", db = "db", stats = "stats",
     statuses = "statuses", gql_status = "gql_status", status_description = "status_description",
@@ -33,7 +33,6 @@ words! {
     no_data = "02000", no_data_text = "note: no data",
 }
 
-/// Returns a word as a value.
-pub fn value(word: &Arc<str>) -> Value {
-    Value::String(Arc::clone(word))
+pub fn value(key: &Arc<str>) -> Value {
+    Value::String(Arc::clone(key))
 }

@@ -11,7 +11,7 @@ use samyama_graph::View;
 use samyama_replica::engine::contained::panic_error;
 use samyama_replica::state::{Published, ReadPosition};
 
-use super::{ClientSession, until};
+use super::{ClientSession, with_deadline};
 use crate::admit::options::TransactionSettings;
 use crate::database::historical_graphs::HistoricalGraph;
 use crate::failures::from_exec_error;
@@ -25,23 +25,24 @@ impl ClientSession {
         request: &HistoryRequest,
     ) -> Result<(Arc<Published>, ReadPosition), Failure> {
         let failed = |error| from_exec_error(&error, settings.client_timeout);
-        let known = || settings.known_read_index(Instant::now());
+        let known_index = || settings.known_read_index(Instant::now());
         match request {
             HistoryRequest::ChangesAfter(cursor, time) => {
                 let changed = settings.database.replica.wait_for_transaction(cursor.next_number(), *time);
-                until(settings.deadline, changed.map(Ok)).await.map_err(failed)?;
-                self.current_view(settings, known()).await
+                with_deadline(settings.deadline, changed.map(Ok)).await.map_err(failed)?;
+                self.current_view(settings, known_index()).await
             }
-            HistoryRequest::AsOf(point_in_time, kept) => {
+            HistoryRequest::AsOf(point_in_time, cached) => {
                 // Time travel results are the same at every consistency level, so a possibly lagging member
                 // asks the leader.
-                let known = known().filter(|_| time_travel::is_applied(&settings.database, *point_in_time));
-                let (current, position) = self.current_view(settings, known).await?;
+                let known_index =
+                    known_index().filter(|_| time_travel::is_applied(&settings.database, *point_in_time));
+                let (current, position) = self.current_view(settings, known_index).await?;
                 let graph = self
                     .historical_graph(settings, *point_in_time, current.view.clone())
                     .await
                     .map_err(failed)?;
-                let view = kept.get_or_init(|| graph).view.clone();
+                let view = cached.get_or_init(|| graph).view.clone();
                 Ok((Arc::new(Published { view, ..*current }), position))
             }
         }
@@ -55,12 +56,12 @@ impl ClientSession {
     ) -> Result<Arc<HistoricalGraph>, ExecError> {
         let (database, resources) = (&settings.database, Arc::clone(&settings.database.resources));
         let session = Arc::clone(&database.session);
-        let number = time_travel::number_of(&session, point_in_time, &current)?;
+        let number = time_travel::resolve_transaction(&session, point_in_time, &current)?;
         if let Some(found) = database.time_travel.find(number) {
             return Ok(found);
         }
         let threads = &self.client.node_context.shares.read_threads;
-        let slot = until(settings.deadline, threads.acquire(&database.tenant).map(Ok)).await?;
+        let slot = with_deadline(settings.deadline, threads.acquire(&database.tenant).map(Ok)).await?;
         let limits = WaitLimits { may_wait: true, until: settings.deadline, cancel: self.new_cancel_flag() };
         let build = move || {
             let _slot = slot;

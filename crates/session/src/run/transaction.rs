@@ -17,16 +17,16 @@ use samyama_replica::submit::{
 use samyama_replica::writer::{HeldTransaction, JobKind, JobResponse, Rejection};
 
 use super::composite::CompositeTransaction;
+use super::duplicate::DuplicateTransaction;
 use super::leader::{LeaderLocator, WriteTarget};
-use super::remote::{Moved, RemoteTransaction, Transcript};
-use super::repeated::RepeatedTransaction;
+use super::remote::{RemoteTransaction, ReplayTarget, Transcript};
 use super::statement::{Pending, ResultState};
 use super::{ClientSession, result};
 use crate::admit::databases::SessionDatabase;
 use crate::admit::options::{TransactionSettings, memory_bytes};
 use crate::failures::{self, from_exec_error, from_read_error, from_rejection};
 use crate::forward::Forwarder;
-use crate::node::databases::waiting::Awaited;
+use crate::node::databases::waiting::WaitTarget;
 use crate::shares::memory::Charge;
 use crate::shares::quota::{Permit, Quota};
 
@@ -36,10 +36,10 @@ pub struct ExplicitTransaction {
     /// The client's options, needed for forwarding.
     pub options: TransactionOptions,
     /// The time of BEGIN, in nanoseconds since the epoch.
-    pub began_ns: i128,
+    pub started_ns: i128,
     pub mode: Mode,
     /// The databases named by commands with WAIT.
-    pub awaited: Vec<Awaited>,
+    pub wait_for: Vec<WaitTarget>,
     /// Whether a command about users or databases has been admitted.
     pub changes_system: bool,
     /// Whether privileges have hidden a part of the graph from one of its statements, if its access mode is READ.
@@ -73,7 +73,7 @@ pub enum Writing {
     /// Its leader was lost. It can be replayed once it is known not to have committed.
     Lost(Box<Transcript>),
     /// Already committed under the same key.
-    Repeated(RepeatedTransaction),
+    Repeated(DuplicateTransaction),
 }
 
 impl ExplicitTransaction {
@@ -99,9 +99,9 @@ impl ExplicitTransaction {
             changes_charge: None,
             settings,
             options,
-            began_ns: now_ns(),
+            started_ns: now_ns(),
             mode,
-            awaited: Vec::new(),
+            wait_for: Vec::new(),
             changes_system: false,
             was_restricted: false,
             first_scope: None,
@@ -111,11 +111,11 @@ impl ExplicitTransaction {
     }
 
     /// Returns whether nothing has run yet.
-    pub fn is_untouched(&self) -> bool {
+    pub fn is_unused(&self) -> bool {
         match &self.mode {
             Mode::Reading(published) => published.is_none(),
             Mode::Writing(writing) => matches!(writing, Writing::NotStarted),
-            Mode::Composite(transaction) => transaction.is_untouched(),
+            Mode::Composite(transaction) => transaction.is_unused(),
         }
     }
 
@@ -129,7 +129,7 @@ impl ExplicitTransaction {
 }
 
 /// Returns the failure for a transaction that could not fail over.
-pub(super) fn lost(submit_error: SubmitError<Failure>) -> Failure {
+pub(super) fn failover_failure(submit_error: SubmitError<Failure>) -> Failure {
     match submit_error {
         SubmitError::Failed(failure) => failure,
         SubmitError::NotDone => failures::leader_lost(),
@@ -138,7 +138,11 @@ pub(super) fn lost(submit_error: SubmitError<Failure>) -> Failure {
 }
 
 impl ClientSession {
-    pub(super) fn mode_of(&self, settings: &TransactionSettings, options: &TransactionOptions) -> Mode {
+    pub(super) fn transaction_mode(
+        &self,
+        settings: &TransactionSettings,
+        options: &TransactionOptions,
+    ) -> Mode {
         if settings.database.is_composite() {
             return Mode::Composite(self.begin_on_composite(settings, options));
         }
@@ -151,10 +155,11 @@ impl ClientSession {
         settings: &Arc<TransactionSettings>,
         options: TransactionOptions,
     ) -> Result<(), Failure> {
-        let Some(began_ns) = self.open.take().map(|open| open.began_ns) else { return Ok(()) };
-        let (mode, quota) = (self.mode_of(settings, &options), &self.client.node_context.shares.transactions);
+        let Some(started_ns) = self.open.take().map(|open| open.started_ns) else { return Ok(()) };
+        let (mode, quota) =
+            (self.transaction_mode(settings, &options), &self.client.node_context.shares.transactions);
         self.open = Some(ExplicitTransaction {
-            began_ns,
+            started_ns,
             ..ExplicitTransaction::new(Arc::clone(settings), options, mode, quota)?
         });
         Ok(())
@@ -183,7 +188,7 @@ impl ClientSession {
             }
             Mode::Writing(Writing::Remote(_) | Writing::Lost(_)) => {
                 let mut transaction = OpenTransaction { session: self, open: &mut open };
-                submit::commit(&mut transaction).await.map_err(lost)?
+                submit::commit(&mut transaction).await.map_err(failover_failure)?
             }
         };
         Ok(index)
@@ -241,13 +246,13 @@ impl ClientSession {
         };
         open.mode = Mode::Reading(Some(Arc::clone(&published)));
         self.client.replan(&mut pending.admitted).await?;
-        let mut statement = self.statement(&pending, open.began_ns);
+        let mut statement = self.statement(&pending, open.started_ns);
         statement.security = self.client.current_security(&pending.admitted)?;
         let scope = statement.security.read_scope();
         open.has_scope_changed |= *open.first_scope.get_or_insert(scope) != scope;
         statement.security.has_scope_changed = open.has_scope_changed;
         statement.security.was_restricted = open.was_restricted;
-        open.was_restricted |= !statement.security.sees_all_of(&published.view);
+        open.was_restricted |= !statement.security.can_read_all(&published.view);
         let statement = Arc::new(statement);
         let reading = result::read(
             &self.client.node_context,
@@ -257,7 +262,7 @@ impl ClientSession {
         );
         let rows = self.client.interrupt.guard(reading).await?;
         let rows = rows.map_err(|error| from_exec_error(&error, pending.admitted.settings.client_timeout))?;
-        Ok(ResultState::Running(pending.running(rows, published.position())))
+        Ok(ResultState::Running(pending.into_running(rows, published.position())))
     }
 
     /// Runs a statement of a transaction that may write. The first statement waits for a leader if none is
@@ -311,13 +316,13 @@ impl ClientSession {
             Writing::Local(held) => held.take(),
         };
         let is_first = matches!(writing, Writing::NotStarted);
-        let statement = Arc::new(self.statement(pending, open.began_ns));
+        let statement = Arc::new(self.statement(pending, open.started_ns));
         let reply = database.writer.run(JobKind::Step { statement, transaction });
         match interpret(self.client.interrupt.guard(reply).await?) {
             Ok(Completion::Executed(response)) => Ok(finish_step(open, pending, *response)?),
             Ok(Completion::Duplicate(applied)) => {
                 let key = open.settings.client_key.as_deref().unwrap_or_default();
-                let mut repeat = RepeatedTransaction::new(key, &applied)?;
+                let mut repeat = DuplicateTransaction::new(key, &applied)?;
                 let running = repeat.run(pending)?;
                 open.mode = Mode::Writing(Writing::Repeated(repeat));
                 Ok(ResultState::Running(Box::new(running)))
@@ -336,7 +341,7 @@ impl ClientSession {
     ) -> Result<RemoteTransaction, AttemptError<Failure>> {
         let opening = Box::pin(self.open_forward(node, database));
         let forward =
-            self.client.interrupt.guard(opening).await?.map_err(|error| Self::unopened(node, error))?;
+            self.client.interrupt.guard(opening).await?.map_err(|error| Self::connect_error(node, error))?;
         RemoteTransaction::begin(forward, options).map_err(|error| error.into_failure(node).into())
     }
 }
@@ -376,7 +381,7 @@ fn finish_step(
     open.changes_charge = None;
     open.changes_charge = Some(open.settings.database.charge(bytes)?);
     open.mode = Mode::Writing(Writing::Local(held));
-    Ok(ResultState::Running(Box::new(pending.written(result, index, leader))))
+    Ok(ResultState::Running(Box::new(pending.finish_write(result, index, leader))))
 }
 
 /// The open transaction of a session, for `samyama_replica::submit`.
@@ -458,8 +463,8 @@ impl submit::Transaction for OpenTransaction<'_> {
         }
         let moved = self.session.run_transcript(self.open, &mut transcript).await;
         let (writing, result) = match moved {
-            Ok(Moved::Local(held)) => (Writing::Local(held), Ok(())),
-            Ok(Moved::Remote(forward)) => {
+            Ok(ReplayTarget::Local(held)) => (Writing::Local(held), Ok(())),
+            Ok(ReplayTarget::Remote(forward)) => {
                 (Writing::Remote(Box::new(RemoteTransaction { forward: *forward, transcript })), Ok(()))
             }
             Err(attempt_error) => (Writing::Lost(Box::new(transcript)), Err(attempt_error)),

@@ -49,14 +49,14 @@ impl ClientSession {
     ) -> Result<(), Failure> {
         let locator = LeaderLocator { session: self, database: &pending.admitted.settings.database };
         // Boxed so that this rare path does not enlarge every write's future.
-        let decided = Box::pin(submit::prepare_retry(
+        let decision = Box::pin(submit::prepare_retry(
             &locator,
             &mut pending.submission,
             attempted_leader,
             attempt_error,
         ))
         .await;
-        decided.map_err(|submit_error| match submit_error {
+        decision.map_err(|submit_error| match submit_error {
             SubmitError::Failed(failure) => failure,
             SubmitError::NotDone => failures::no_leader(),
             SubmitError::Unknown if pending.seen.count > 0 => failures::rows_lost(pending.seen.count),
@@ -86,7 +86,7 @@ impl ClientSession {
     async fn handle_reply(&self, pending: &Pending, reply: Reply) -> Result<Started, AttemptError<Failure>> {
         let mut running = match interpret(reply) {
             Ok(Completion::Executed(response)) => self.confirm_response(pending, *response).await?,
-            Ok(Completion::Duplicate(applied)) => self.repeated(pending, &applied)?,
+            Ok(Completion::Duplicate(applied)) => self.replay_stored(pending, &applied)?,
             // Only the forwarding member can allocate another key.
             Err(error @ AttemptError::StaleKey) if pending.admitted.settings.forward.is_some() => {
                 return Err(AttemptError::Final(error.into_failure()));
@@ -114,7 +114,7 @@ impl ClientSession {
     ) -> Result<Started, AttemptError<Failure>> {
         let database = &pending.admitted.settings.database;
         let opened = Box::pin(self.open_forward(node, database)).await;
-        let mut forward = opened.map_err(|error| Self::unopened(node, error))?;
+        let mut forward = opened.map_err(|error| Self::connect_error(node, error))?;
         let mut options = pending.options.clone().unwrap_or_default();
         options.forward = pending.submission.forward_metadata(&database.forward_keys).to_value();
         let sent = forward.run(&pending.admitted.query, &pending.admitted.parameters, Some(&options));
@@ -148,19 +148,19 @@ impl ClientSession {
                 (profile, _) => profile,
             };
         }
-        Ok(pending.written(result, index, leader))
+        Ok(pending.finish_write(result, index, leader))
     }
 
     /// Replays the stored result of a statement that already ran under the same key.
-    fn repeated(&self, pending: &Pending, applied: &AppliedTransaction) -> Result<Running, Failure> {
-        let mut stored_results = super::repeated::decode_results(applied)?;
+    fn replay_stored(&self, pending: &Pending, applied: &AppliedTransaction) -> Result<Running, Failure> {
+        let mut stored_results = super::duplicate::decode_results(applied)?;
         let digest = super::statement::digest(&pending.admitted);
         let client_key = pending.admitted.settings.client_key.as_deref();
         let is_target =
             stored_results.len() == 1 && client_key.is_none_or(|_| stored_results[0].digest == digest);
         match stored_results.pop() {
-            Some(stored) if is_target => Ok(pending.replayed(stored, applied.index)),
-            _ => Err(failures::key_misused(client_key.unwrap_or_default())),
+            Some(stored) if is_target => Ok(pending.replay(stored, applied.index)),
+            _ => Err(failures::key_reused(client_key.unwrap_or_default())),
         }
     }
 }

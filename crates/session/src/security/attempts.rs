@@ -1,6 +1,6 @@
 //! Rate-limits password guessing.
 //!
-//! After [`FAILURES_MAX`] consecutive failures, a client is locked out for [`PAUSE`]. Failures are counted
+//! After [`FAILURES_MAX`] consecutive failures, a client is locked out for [`LOCKOUT`]. Failures are counted
 //! per user and address, so an attacker cannot lock a user out from elsewhere. Attempts for the same pair are
 //! serialized, so parallel guesses do not help.
 //!
@@ -18,7 +18,7 @@ use samyama_base::fair_queue::network_of;
 
 /// These values match Neo4j's.
 const FAILURES_MAX: u32 = 3;
-const PAUSE: Duration = Duration::from_secs(5);
+const LOCKOUT: Duration = Duration::from_secs(5);
 /// The maximum number of tracked (user, address) pairs. Locked-out pairs are evicted last.
 const TRACKED_KEYS_MAX: usize = 10_000;
 
@@ -35,12 +35,12 @@ pub struct Failures {
 
 impl Failures {
     /// Returns whether the next attempt may be checked.
-    pub fn may_try(&self, now: Instant) -> bool {
-        self.count < FAILURES_MAX || self.last.is_none_or(|last| now.duration_since(last) >= PAUSE)
+    pub fn allows_attempt(&self, now: Instant) -> bool {
+        self.count < FAILURES_MAX || self.last.is_none_or(|last| now.duration_since(last) >= LOCKOUT)
     }
 
     /// Restarts the lockout after a check, which may have been queued for a long time.
-    pub fn restart_pause(&mut self, now: Instant) {
+    pub fn restart_lockout(&mut self, now: Instant) {
         self.last = Some(now);
     }
 
@@ -59,25 +59,25 @@ pub struct Attempts {
     all: Mutex<HashMap<AttemptKey, SharedFailures>>,
     names: RandomState,
     /// Held while hashing for an address whose last attempt failed.
-    suspects: tokio::sync::Mutex<()>,
+    penalty_slot: tokio::sync::Mutex<()>,
 }
 
 impl Attempts {
     /// Returns the failures for a user and address. The lock must be held while checking a password.
-    pub fn of(&self, user: &Arc<str>, address: Option<SocketAddr>) -> SharedFailures {
+    pub fn failures(&self, user: &Arc<str>, address: Option<SocketAddr>) -> SharedFailures {
         self.entry((Some(self.names.hash_one(user)), network_of(address)))
     }
 
     /// Runs `hashing` in the address's queue slot. `is_match` determines from its result whether the password
     /// matched.
-    pub async fn in_turn<T>(
+    pub async fn run_queued<T>(
         &self,
         address: Option<SocketAddr>,
         hashing: impl Future<Output = T>,
         is_match: fn(&T) -> bool,
     ) -> T {
         let mut failures = self.entry((None, network_of(address))).lock_owned().await;
-        let _turn = if failures.count > 0 { Some(self.suspects.lock().await) } else { None };
+        let _slot = if failures.count > 0 { Some(self.penalty_slot.lock().await) } else { None };
         failures.record(false, Instant::now());
         let result = hashing.await;
         if is_match(&result) {
@@ -91,7 +91,7 @@ impl Attempts {
         if all.len() >= TRACKED_KEYS_MAX {
             let now = Instant::now();
             let is_needed = |failures: &SharedFailures| {
-                failures.try_lock().map_or(true, |failures| !failures.may_try(now))
+                failures.try_lock().map_or(true, |failures| !failures.allows_attempt(now))
             };
             all.retain(|_, failures| is_needed(failures));
         }
@@ -107,33 +107,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_third_failure_is_followed_by_a_pause() {
+    fn three_failures_cause_a_lockout() {
         let (mut failures, now) = (Failures::default(), Instant::now());
         for _ in 0..FAILURES_MAX {
-            assert!(failures.may_try(now));
+            assert!(failures.allows_attempt(now));
             failures.record(false, now);
         }
-        assert!(!failures.may_try(now) && failures.may_try(now + PAUSE));
-        failures.record(false, now + PAUSE);
-        assert!(!failures.may_try(now + PAUSE), "one more attempt for each pause");
-        failures.record(true, now + 2 * PAUSE);
-        assert!(failures.may_try(now + 2 * PAUSE));
+        assert!(!failures.allows_attempt(now) && failures.allows_attempt(now + LOCKOUT));
+        failures.record(false, now + LOCKOUT);
+        assert!(!failures.allows_attempt(now + LOCKOUT), "one more attempt for each pause");
+        failures.record(true, now + 2 * LOCKOUT);
+        assert!(failures.allows_attempt(now + 2 * LOCKOUT));
     }
 
     #[tokio::test]
     async fn users_and_addresses_are_counted_separately() {
         let attempts = Attempts::default();
-        let of = |user: &str, address: &str| {
-            attempts.of(&user.into(), address.parse().ok().map(|ip| SocketAddr::new(ip, 1)))
+        let failures = |user: &str, address: &str| {
+            attempts.failures(&user.into(), address.parse().ok().map(|ip| SocketAddr::new(ip, 1)))
         };
         let now = Instant::now();
         for _ in 0..FAILURES_MAX {
-            of("ada", "10.0.0.1").lock().await.record(false, now);
-            of("ada", "2001:db8::1").lock().await.record(false, now);
+            failures("ada", "10.0.0.1").lock().await.record(false, now);
+            failures("ada", "2001:db8::1").lock().await.record(false, now);
         }
-        let may_try = async |user, address| of(user, address).lock().await.may_try(now);
-        assert!(!may_try("ada", "10.0.0.1").await && !may_try("ada", "::ffff:10.0.0.1").await);
-        assert!(!may_try("ada", "2001:db8::7").await && may_try("ada", "2001:db8:0:1::1").await);
-        assert!(may_try("ada", "10.0.0.2").await && may_try("bob", "10.0.0.1").await);
+        let allows_attempt = async |user, address| failures(user, address).lock().await.allows_attempt(now);
+        assert!(!allows_attempt("ada", "10.0.0.1").await && !allows_attempt("ada", "::ffff:10.0.0.1").await);
+        assert!(
+            !allows_attempt("ada", "2001:db8::7").await && allows_attempt("ada", "2001:db8:0:1::1").await
+        );
+        assert!(allows_attempt("ada", "10.0.0.2").await && allows_attempt("bob", "10.0.0.1").await);
     }
 }

@@ -42,7 +42,7 @@ pub enum Event {
     Forbidden,
     /// Users, roles or privileges were changed.
     AccountsChanged,
-    /// An operator has changed the cluster over HTTP.
+    /// An operator changed the cluster over HTTP.
     Administration,
 }
 
@@ -58,19 +58,19 @@ pub struct Actor<'a> {
 
 impl<'a> Actor<'a> {
     pub fn new(user: &'a str, client: Option<SocketAddr>) -> Self {
-        Self { user: truncated(user, NAME_BYTES_MAX), impersonated: None, client }
+        Self { user: truncate(user, NAME_BYTES_MAX), impersonated: None, client }
     }
 
     pub fn impersonating(self, other: Option<&'a str>) -> Self {
-        Self { impersonated: other.map(|name| truncated(name, NAME_BYTES_MAX)), ..self }
+        Self { impersonated: other.map(|name| truncate(name, NAME_BYTES_MAX)), ..self }
     }
 }
 
-fn truncated(text: &str, bytes_max: usize) -> &str {
+fn truncate(text: &str, bytes_max: usize) -> &str {
     &text[..text.floor_char_boundary(bytes_max)]
 }
 
-/// What an administration command has changed.
+/// A change made by an administration command.
 #[derive(PartialEq)]
 pub struct AuditedChange {
     pub statement: Arc<str>,
@@ -186,7 +186,7 @@ impl Audit {
     }
 
     fn write(&self, event: Event, actor: Actor<'_>, detail: &str, change: Option<&AuditedChange>) {
-        let (time_ms, detail) = ((now_ns() / 1_000_000) as i64, truncated(detail, TEXT_BYTES_MAX));
+        let (time_ms, detail) = ((now_ns() / 1_000_000) as i64, truncate(detail, TEXT_BYTES_MAX));
         let line = Line {
             time_ms,
             node: self.node,

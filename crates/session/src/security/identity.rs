@@ -72,7 +72,7 @@ impl Identity {
         }
     }
 
-    /// Returns what the session may do in a database. Every user may use `system`.
+    /// Returns the session's privileges in a database. Every user may use `system`.
     ///
     /// # Errors
     /// The client must log in, its user was removed or lacks access, or the lease has expired.
@@ -83,24 +83,25 @@ impl Identity {
     ) -> Result<SecurityContext, Failure> {
         self.subject.check_times()?;
         let mut last = self.last.lock();
-        if let Some(known) = &*last
-            && known.catalog_version == self.subject.lease.catalog.load().version
-            && known.database == *database
-            && known.impersonated.as_ref() == impersonated
+        if let Some(cached) = &*last
+            && cached.catalog_version == self.subject.lease.catalog.load().version
+            && cached.database == *database
+            && cached.impersonated.as_ref() == impersonated
         {
-            return Ok(known.security_context());
+            return Ok(cached.security_context());
         }
         let decision = self.subject.decide(database, impersonated)?;
         if !decision.context.is_on_system {
             decision
                 .context
-                .demand(&Action::Access.into())
+                .require(&Action::Access.into())
                 .map_err(|error| failures::from_exec_error(&error, false))?;
         }
         Ok(last.insert(Arc::new(decision)).security_context())
     }
 
-    /// Returns what the session may do to a database from `system`, such as to stop it. The caller checks the lease.
+    /// Returns the session's privileges for administering a database from `system`, such as STOP. The caller
+    /// checks the lease.
     ///
     /// # Errors
     /// The client must log in, or its user was removed.
@@ -145,7 +146,7 @@ impl Subject {
         database: &str,
         impersonated: Option<&Arc<str>>,
     ) -> Result<SecurityContext, Failure> {
-        let own = match &self.principal {
+        let base = match &self.principal {
             Principal::Program => without_user(database),
             // A member that forwards anonymously has determined that authentication is not required.
             Principal::Claimed(_) if self.is_forwarded || !self.lease.requires_login(catalog) => {
@@ -156,9 +157,9 @@ impl Subject {
                 .filter(|_| user.is_current(catalog))
                 .ok_or_else(|| failures::user_removed(&user.name))?,
         };
-        let Some(other) = impersonated else { return Ok(own) };
+        let Some(other) = impersonated else { return Ok(base) };
         let requirement = Requirement { action: Action::Impersonate, name: Arc::clone(other) };
-        let is_allowed = !own.must_change_password && own.demand(&requirement).is_ok();
+        let is_allowed = !base.must_change_password && base.require(&requirement).is_ok();
         let impersonated_context = is_allowed.then(|| user_context(catalog, other, None, database)).flatten();
         // An unknown user gets the same error, which prevents user enumeration.
         let impersonated_context = impersonated_context.ok_or_else(|| failures::cannot_impersonate(other))?;
@@ -178,15 +179,15 @@ impl Decision {
         }
         let (before, now) = match self.subject.context(catalog, &self.database, self.impersonated.as_ref()) {
             // Authentication was enabled. The retry logs in with the client's original credentials.
-            Err(_) if self.subject.principal.user().is_none() => return Err(failures::rights_changed()),
+            Err(_) if self.subject.principal.user().is_none() => return Err(failures::privileges_changed()),
             now => (&self.context, now?),
         };
-        let has_all = now.rights.zip(before.rights.as_ref()).is_none_or(|(now, before)| now.include(before));
-        let holds = has_all
+        let has_all = now.rights.zip(before.rights.as_ref()).is_none_or(|(now, before)| now.includes(before));
+        let is_valid = has_all
             && now.user_id == before.user_id
             && session_epoch(catalog, self.impersonated.as_ref()) == self.impersonated_epoch
             && (before.must_change_password || !now.must_change_password);
-        if holds { Ok(()) } else { Err(failures::rights_changed()) }
+        if is_valid { Ok(()) } else { Err(failures::privileges_changed()) }
     }
 }
 
@@ -219,7 +220,7 @@ pub fn may_access(catalog: &SystemCatalog, user: &SecurityContext, database: &st
     let Some(name) = &user.user else { return true };
     catalog
         .rights(name, user.external.as_deref(), database)
-        .is_some_and(|rights| rights.allow(&Action::Access.into()))
+        .is_some_and(|rights| rights.allows(&Action::Access.into()))
 }
 
 /// Returns a user's security context for a database, or None if the user can no longer log in.

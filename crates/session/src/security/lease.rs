@@ -24,8 +24,8 @@ pub struct SecurityLease {
     pub(super) authentication: Authentication,
     system: Arc<Database>,
     staleness_max: Duration,
-    began: Instant,
-    /// The lease expiry, relative to `began`. A starting node has no lease.
+    started: Instant,
+    /// The lease expiry, relative to `started`. A starting node has no lease.
     lease_end_ms: AtomicU64,
 }
 
@@ -43,7 +43,7 @@ impl SecurityLease {
             },
             system,
             staleness_max: Duration::from_millis(config.security.staleness_max_ms),
-            began: Instant::now(),
+            started: Instant::now(),
             lease_end_ms: AtomicU64::new(0),
         }
     }
@@ -58,18 +58,19 @@ impl SecurityLease {
     /// # Errors
     /// The lease has expired.
     pub fn check_lease(&self) -> Result<(), Failure> {
-        let is_valid = (self.began.elapsed().as_millis() as u64) < self.lease_end_ms.load(Ordering::Acquire);
+        let is_valid =
+            (self.started.elapsed().as_millis() as u64) < self.lease_end_ms.load(Ordering::Acquire);
         if is_valid || self.system.read_index_now().is_some() {
             Ok(())
         } else {
-            Err(failures::users_outdated(self.staleness_max))
+            Err(failures::auth_lease_expired(self.staleness_max))
         }
     }
 
     /// Applies every change of `system` that was acknowledged before this call, and renews the lease. Returns false if that
     /// takes too long.
     pub async fn catch_up(&self, timeout: Duration) -> bool {
-        let lease_end = self.began.elapsed() + self.staleness_max;
+        let lease_end = self.started.elapsed() + self.staleness_max;
         let is_current = self.system.catch_up(timeout).await;
         if is_current {
             self.lease_end_ms.fetch_max(lease_end.as_millis() as u64, Ordering::Release);

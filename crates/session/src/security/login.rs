@@ -10,7 +10,7 @@ use samyama_config::{Authentication, Config};
 use samyama_replica::catalog::{SharedCatalog, SystemCatalog};
 
 use super::attempts::Attempts;
-use super::oidc::{Rejected, TokenVerifier, VerifiedToken};
+use super::oidc::{TokenError, TokenVerifier, VerifiedToken};
 use super::principal::{Login, Principal, TokenClaims};
 use super::{Actor, Audit, ConnectionThrottle, Event, HashingFailed, Passwords, SecurityLease};
 use crate::database::Database;
@@ -24,7 +24,7 @@ pub const FORWARDED: &str = "samyama-forwarded";
 pub const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How long a login waits for the initial user to be created.
-const FIRST_USER_TIMEOUT: Duration = Duration::from_secs(5);
+const INITIAL_USER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The source of a login attempt.
 #[derive(Clone, Copy, Debug, Default)]
@@ -68,12 +68,12 @@ impl Security {
         self.lease.requires_login(&self.lease.catalog.load())
     }
 
-    /// Waits while there are no users, because the leader is just about to create the first one.
+    /// Waits for the leader to create the initial user.
     async fn wait_for_users(&self) {
         let mut changes = self.lease.catalog.changes();
         drop(
             tokio::time::timeout(
-                FIRST_USER_TIMEOUT,
+                INITIAL_USER_TIMEOUT,
                 changes.wait_for(|_| !self.lease.catalog.load().users.is_empty()),
             )
             .await,
@@ -81,7 +81,7 @@ impl Security {
     }
 
     /// Returns whether an initial user must be created before anyone can log in.
-    pub fn needs_first_user(&self) -> bool {
+    pub fn needs_initial_user(&self) -> bool {
         self.lease.authentication == Authentication::On
     }
 
@@ -103,8 +103,8 @@ impl Security {
             "bearer" if let Some(tokens) = &self.tokens => {
                 return self.log_in_with_token(tokens, auth, client).await;
             }
-            "none" | "" => return Err(self.rejected(&name, client, failures::not_logged_in())),
-            other => return Err(self.rejected(&name, client, failures::unknown_scheme(other))),
+            "none" | "" => return Err(self.reject(&name, client, failures::not_logged_in())),
+            other => return Err(self.reject(&name, client, failures::unknown_scheme(other))),
         }
         if !self.lease.catalog.load().is_initialized() {
             return Err(failures::not_initialized());
@@ -112,10 +112,10 @@ impl Security {
         let password = auth.credentials.clone().unwrap_or_default();
         let checked = self.check_password(&name, &password, client).await;
         let (stored, catalog) =
-            (checked.map_err(|failure| self.rejected(&name, client, failure))?, self.lease.catalog.load());
+            (checked.map_err(|failure| self.reject(&name, client, failure))?, self.lease.catalog.load());
         // The user may have been replaced while the hash was computed.
         if stored_hash(&catalog, &name) != Some(stored) {
-            return Err(self.rejected(&name, client, failures::wrong_credentials()));
+            return Err(self.reject(&name, client, failures::invalid_credentials()));
         }
         self.audit.record(Event::LoggedIn, Actor::new(&name, client.address), "");
         Ok(Principal::User(Arc::new(Login::new(&catalog, name, None))))
@@ -129,7 +129,7 @@ impl Security {
     ) -> Result<Principal, Failure> {
         let checked = tokens.check(auth.credentials.as_deref().unwrap_or_default()).await;
         let VerifiedToken { user, until_ns } = checked.map_err(|rejected| {
-            let Rejected { failure, reason } = rejected;
+            let TokenError { failure, reason } = rejected;
             self.throttle.record(client.address);
             self.audit.record(Event::LoginFailed, Actor::new("", client.address), &reason);
             failure
@@ -140,7 +140,7 @@ impl Security {
         if !is_allowed {
             let reason = "the user is suspended, or has no role in the database or through oidc.group_roles";
             self.audit.record(Event::LoginFailed, Actor::new(&user.name, client.address), reason);
-            return Err(failures::wrong_token());
+            return Err(failures::invalid_token());
         }
         self.audit.record(Event::LoggedIn, Actor::new(&user.name, client.address), "with a token");
         let name = Arc::clone(&user.name);
@@ -149,7 +149,7 @@ impl Security {
     }
 
     /// Audits a failed login and returns its failure.
-    pub fn rejected(&self, name: &str, client: LoginOrigin, failure: Failure) -> Failure {
+    pub fn reject(&self, name: &str, client: LoginOrigin, failure: Failure) -> Failure {
         self.audit.record(Event::LoginFailed, Actor::new(name, client.address), &failure.message);
         failure
     }
@@ -164,11 +164,11 @@ impl Security {
         password: &Arc<str>,
         client: LoginOrigin,
     ) -> Result<Arc<str>, Failure> {
-        let failures = self.attempts.of(name, client.address);
+        let failures = self.attempts.failures(name, client.address);
         let mut failures = failures.lock().await;
         // Check the rate limit first. Otherwise an attacker could test unlimited guesses against the password
         // cache.
-        if !failures.may_try(Instant::now()) {
+        if !failures.allows_attempt(Instant::now()) {
             return Err(failures::too_many_attempts());
         }
         let mut stored = stored_hash(&self.lease.catalog.load(), name);
@@ -191,15 +191,15 @@ impl Security {
         if matches {
             failures.record(true, Instant::now());
         } else {
-            failures.restart_pause(Instant::now());
+            failures.restart_lockout(Instant::now());
             self.throttle.record(client.address);
         }
-        stored.filter(|_| matches).ok_or_else(failures::wrong_credentials)
+        stored.filter(|_| matches).ok_or_else(failures::invalid_credentials)
     }
 
     async fn verify(&self, password: &Arc<str>, stored: Option<&Arc<str>>, client: LoginOrigin) -> bool {
         self.attempts
-            .in_turn(client.address, self.passwords.verify(password, stored), |matches| *matches)
+            .run_queued(client.address, self.passwords.verify(password, stored), |matches| *matches)
             .await
     }
 
@@ -208,7 +208,7 @@ impl Security {
     /// # Errors
     /// The hash could not be computed.
     pub async fn hash(&self, password: &Arc<str>, client: LoginOrigin) -> Result<Arc<str>, HashingFailed> {
-        self.attempts.in_turn(client.address, self.passwords.hash(password), |_| true).await
+        self.attempts.run_queued(client.address, self.passwords.hash(password), |_| true).await
     }
 }
 

@@ -20,7 +20,7 @@
 //! A forwarding member sends its client's authenticated identity, and the leader repeats steps 2 to 4 for
 //! that user. The leader trusts the member because peers authenticate each other.
 //!
-//! `audit.rs` records who did what.
+//! `audit.rs` writes the audit log.
 
 mod attempts;
 mod audit;

@@ -22,7 +22,7 @@ use tokio::sync::oneshot;
 /// The memory, passes and lanes of a new hash. OWASP recommends these as the minimum for argon2id.
 const COSTS: Costs = Costs { memory_kib: 19 * 1024, passes: 2, lanes: 1 };
 /// The costs of the cache key hash, which takes a few microseconds.
-const QUICK_COSTS: Costs = Costs { memory_kib: 8, passes: 1, lanes: 1 };
+const CACHE_KEY_COSTS: Costs = Costs { memory_kib: 8, passes: 1, lanes: 1 };
 /// A stored hash with higher costs is rejected. An administrator can store any hash, and checking one must
 /// not exhaust the node's memory.
 const MEMORY_KIB_MAX: u32 = 64 * 1024;
@@ -47,13 +47,13 @@ struct Costs {
 
 /// A hash parsed from the PHC format: `$argon2id$v=19$m=19456,t=2,p=1$SALT$HASH`.
 #[derive(Debug, PartialEq, Eq)]
-struct Stored {
+struct StoredHash {
     costs: Costs,
     salt: Vec<u8>,
     hash: Vec<u8>,
 }
 
-impl Stored {
+impl StoredHash {
     /// Returns None if the text is not an argon2id hash, or if it is too expensive to check.
     fn parse(text: &str) -> Option<Self> {
         let parts: Vec<&str> = text.split('$').collect();
@@ -93,15 +93,15 @@ fn compute(
 fn hash_now(password: &str) -> Result<Arc<str>, argon2::Error> {
     let salt = rand::rng().random::<[u8; SALT_BYTES]>().to_vec();
     let hash = compute(password.as_bytes(), &salt, &[], COSTS, HASH_BYTES)?;
-    Ok(Stored { costs: COSTS, salt, hash }.to_text().into())
+    Ok(StoredHash { costs: COSTS, salt, hash }.to_text().into())
 }
 
 /// Returns whether the password matches the stored hash. Without a hash it returns false, but takes as long
 /// as for an existing user.
 fn verify_now(password: &str, stored: Option<&str>) -> bool {
-    let known = stored.and_then(Stored::parse);
-    let is_known = known.is_some();
-    let Stored { costs, salt, hash } = known.unwrap_or_else(|| Stored {
+    let parsed = stored.and_then(StoredHash::parse);
+    let is_known = parsed.is_some();
+    let StoredHash { costs, salt, hash } = parsed.unwrap_or_else(|| StoredHash {
         costs: COSTS,
         salt: vec![0; SALT_BYTES],
         hash: vec![0; HASH_BYTES],
@@ -183,7 +183,7 @@ impl Passwords {
     /// Returns whether the password matches the stored hash. Always false for None.
     ///
     /// A match is cached even if the client has stopped waiting. On a busy machine a check can take longer
-    /// than a client waits, and that client would otherwise never get in.
+    /// than a client waits, and that client would otherwise never log in.
     pub async fn verify(self: &Arc<Self>, password: &Arc<str>, stored: Option<&Arc<str>>) -> bool {
         let (this, password, stored) = (Arc::clone(self), Arc::clone(password), stored.cloned());
         self.run(move || this.verify_and_cache(&password, stored.as_deref())).await.unwrap_or(false)
@@ -206,7 +206,7 @@ impl Passwords {
 
     /// Returns the cache key for a password and stored hash.
     fn cache_key(&self, password: &str, stored: &str) -> Option<Vec<u8>> {
-        compute(password.as_bytes(), stored.as_bytes(), &self.key, QUICK_COSTS, HASH_BYTES).ok()
+        compute(password.as_bytes(), stored.as_bytes(), &self.key, CACHE_KEY_COSTS, HASH_BYTES).ok()
     }
 }
 
@@ -238,13 +238,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_impatient_client_eventually_logs_in() {
+    async fn an_abandoned_check_is_still_cached() {
         let passwords = Passwords::start().expect("threads start");
         let right: Arc<str> = "correct horse".into();
         let stored = passwords.hash(&right).await.expect("hashing succeeds");
         let until = Instant::now() + Duration::from_secs(60);
         while !passwords.is_cached(&right, &stored) {
-            assert!(Instant::now() < until, "every finished check was thrown away");
+            assert!(Instant::now() < until, "no completed check was cached");
             drop(
                 tokio::time::timeout(Duration::from_millis(2), passwords.verify(&right, Some(&stored))).await,
             );
@@ -252,11 +252,11 @@ mod tests {
     }
 
     #[test]
-    fn hashes_of_the_reference_implementation_are_understood() {
+    fn reference_implementation_hashes_verify() {
         // Made by `echo -n password | argon2 somesalt -id -t 2 -k 65536 -p 1 -l 32 -e`.
         let stored = "$argon2id$v=19$m=65536,t=2,p=1$c29tZXNhbHQ$CTFhFdXPJO1aFaMaO6Mm5c8y7cJHAph8ArZWb2GRPPc";
         assert!(verify_now("password", Some(stored)) && !verify_now("passwore", Some(stored)));
-        assert_eq!(Stored::parse(stored).map(|stored| stored.to_text()).as_deref(), Some(stored));
+        assert_eq!(StoredHash::parse(stored).map(|stored| stored.to_text()).as_deref(), Some(stored));
         for wrong in [
             stored.replace("argon2id", "argon2i"),
             stored.replace("m=65536", "m=4294967295"),
@@ -264,7 +264,7 @@ mod tests {
             stored.replace("CTFhFdXPJO1aFaMaO6Mm5c8y7cJHAph8ArZWb2GRPPc", ""),
             String::new(),
         ] {
-            assert_eq!(Stored::parse(&wrong), None, "{wrong}");
+            assert_eq!(StoredHash::parse(&wrong), None, "{wrong}");
         }
     }
 }

@@ -10,10 +10,10 @@ const TEXT_BYTES_MAX: usize = 2_000;
 /// Redacts an admitted statement. A command's own password is already masked, but a string or comment may
 /// contain another command.
 pub fn redact_admitted(query: &str) -> String {
-    let beginning = &query[..query.floor_char_boundary(TEXT_BYTES_MAX)];
-    let secret = [password_position(beginning), url_password_position(query)].into_iter().flatten().min();
-    let shown = &beginning[..secret.unwrap_or(usize::MAX).min(beginning.len())];
-    if shown.len() < query.len() { format!("{shown}…") } else { shown.into() }
+    let prefix = &query[..query.floor_char_boundary(TEXT_BYTES_MAX)];
+    let secret = [password_position(prefix), url_password_position(query)].into_iter().flatten().min();
+    let visible = &prefix[..secret.unwrap_or(usize::MAX).min(prefix.len())];
+    if visible.len() < query.len() { format!("{visible}…") } else { visible.into() }
 }
 
 /// Returns as much of a statement as [`redact_admitted`] can show, so that an idle transaction does not retain a
@@ -32,8 +32,8 @@ pub fn redact_rejected(query: &str) -> String {
 
 /// Returns where the password begins in the first URL that has one, such as `https://user:password@host/file.csv`.
 fn url_password_position(text: &str) -> Option<usize> {
-    let beginning = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
-    beginning.match_indices("://").find_map(|(at, separator)| {
+    let prefix = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
+    prefix.match_indices("://").find_map(|(at, separator)| {
         let start = at + separator.len();
         let lease = text[start..].split(['/', ' ']).next()?;
         let (credentials, _) = lease.rsplit_once('@')?;

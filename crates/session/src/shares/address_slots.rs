@@ -76,7 +76,7 @@ pub struct AddressSlot {
 
 impl AddressSlots {
     /// Assigns a slot to a new connection, evicting another if `capacity` is reached.
-    pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>, capacity: u64) -> AddressSlot {
+    pub fn admit(self: &Arc<Self>, peer: Option<SocketAddr>, capacity: u64) -> AddressSlot {
         let mut state = self.0.lock();
         state.arrivals += 1;
         let (address, number, closing) = (network_of(peer), state.arrivals, Arc::new(Notify::new()));

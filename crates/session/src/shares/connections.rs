@@ -43,7 +43,7 @@ pub struct Connections {
 pub struct ClientConnection {
     all: Arc<Connections>,
     pub slot: AddressSlot,
-    held: Mutex<ConnectionUsage>,
+    usage: Mutex<ConnectionUsage>,
 }
 
 struct ConnectionUsage {
@@ -71,10 +71,10 @@ impl Connections {
         })
     }
 
-    pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>) -> Arc<ClientConnection> {
+    pub fn admit(self: &Arc<Self>, peer: Option<SocketAddr>) -> Arc<ClientConnection> {
         self.metrics.open.fetch_add(1, Ordering::Relaxed);
         let free = self.logged_in.capacity.saturating_sub(self.logged_in.used());
-        let slot = self.unauthenticated.arrive(peer, free.saturating_add(LOGIN_RESERVE));
+        let slot = self.unauthenticated.admit(peer, free.saturating_add(LOGIN_RESERVE));
         if slot.has_evicted {
             self.record_rejection(self.limit_reason);
         }
@@ -82,7 +82,7 @@ impl Connections {
         Arc::new(ClientConnection {
             all: Arc::clone(self),
             slot,
-            held: Mutex::new(ConnectionUsage {
+            usage: Mutex::new(ConnectionUsage {
                 permit: None,
                 memory,
                 received_bytes: 0,
@@ -111,13 +111,13 @@ impl Connections {
 
 impl ClientConnection {
     pub fn class(&self) -> ClientClass {
-        let held = self.held.lock();
-        if held.permit.is_some() { held.memory.class() } else { self.slot.class() }
+        let usage = self.usage.lock();
+        if usage.permit.is_some() { usage.memory.class() } else { self.slot.class() }
     }
 
     /// Returns whether the user was dropped, suspended or renamed since login.
     pub fn is_revoked(&self) -> bool {
-        (self.held.lock().is_revoked)()
+        (self.usage.lock().is_revoked)()
     }
 
     /// Lets the task be isolated after login, before it handles pipelined requests.
@@ -146,7 +146,7 @@ impl ClientConnection {
     /// Returns memory for encoding results. It is charged to the current user.
     pub fn output_memory(self: &Arc<Self>) -> OutputMemory {
         let connection = Arc::clone(self);
-        OutputMemory::new(move |bytes| connection.held.lock().memory.reserve(bytes).ok())
+        OutputMemory::new(move |bytes| connection.usage.lock().memory.reserve(bytes).ok())
     }
 
     /// Assigns the connection to its authenticated user.
@@ -158,31 +158,31 @@ impl ClientConnection {
         tenant: &Arc<Tenant>,
         is_revoked: Box<dyn Fn() -> bool + Send>,
     ) -> Result<(), Failure> {
-        let mut held = self.held.lock();
-        held.permit = None;
-        held.permit =
+        let mut usage = self.usage.lock();
+        usage.permit = None;
+        usage.permit =
             Some(self.all.logged_in.try_acquire(tenant, 1).ok_or_else(|| self.all.rejection(tenant))?);
-        held.is_revoked = is_revoked;
+        usage.is_revoked = is_revoked;
         self.slot.release();
         let memory = TenantMemory::new(&self.all.shares, tenant);
-        if held.received_bytes > 0 && !memory.take(held.received_bytes) {
+        if usage.received_bytes > 0 && !memory.take(usage.received_bytes) {
             return Err(Failure::out_of_memory());
         }
-        std::mem::replace(&mut held.memory, memory).release(held.received_bytes);
+        std::mem::replace(&mut usage.memory, memory).release(usage.received_bytes);
         Ok(())
     }
 }
 
 impl ReceiveMemory for ClientConnection {
     fn hold(&self, bytes: usize) -> bool {
-        let mut held = self.held.lock();
-        if bytes <= held.received_bytes {
-            held.memory.release(held.received_bytes - bytes);
-        } else if !held.memory.take(bytes - held.received_bytes) {
+        let mut usage = self.usage.lock();
+        if bytes <= usage.received_bytes {
+            usage.memory.release(usage.received_bytes - bytes);
+        } else if !usage.memory.take(bytes - usage.received_bytes) {
             self.all.shares.memory.record_rejection();
             return false;
         }
-        held.received_bytes = bytes;
+        usage.received_bytes = bytes;
         true
     }
 }

@@ -159,7 +159,7 @@ mod tests {
 
     const TIMEOUT: Duration = Duration::from_secs(60);
 
-    fn becomes(isolation: &Isolation, is_active: bool) -> bool {
+    fn wait_for_state(isolation: &Isolation, is_active: bool) -> bool {
         (0..TIMEOUT.as_millis()).any(|_| {
             std::thread::sleep(Duration::from_millis(1));
             isolation.is_active.load(Ordering::Relaxed) == is_active
@@ -184,12 +184,12 @@ mod tests {
             release
         };
         let mut releases = vec![spawn(ClientClass::Ordinary)];
-        assert!(becomes(&isolation, true));
+        assert!(wait_for_state(&isolation, true));
         releases.extend([ClientClass::Ordinary; 8].map(spawn));
         drop(spawn(ClientClass::Administrator));
         assert_eq!(finishes.recv_timeout(TIMEOUT), Ok(ClientClass::Administrator));
         drop(releases);
         assert!((0..9).all(|_| finishes.recv_timeout(TIMEOUT).is_ok()));
-        assert!(becomes(&isolation, false));
+        assert!(wait_for_state(&isolation, false));
     }
 }

@@ -48,7 +48,7 @@ pub struct Charge {
 }
 
 /// Accounts for unsent rows until dropped.
-pub struct Unsent {
+pub struct UnsentGuard {
     _reservation: Reservation,
     shares: Arc<Shares>,
     bytes: usize,
@@ -85,16 +85,16 @@ impl TenantMemory {
     }
 
     /// Charges unconditionally, for the result of a committed write.
-    pub fn charge_anyway(self: &Arc<Self>, bytes: usize) -> Charge {
+    pub fn force_charge(self: &Arc<Self>, bytes: usize) -> Charge {
         self.add_charge(bytes).0
     }
 
     /// # Errors
     /// No memory is left for these rows.
-    pub fn unsent(self: &Arc<Self>, bytes: usize) -> Result<Unsent, ExecError> {
+    pub fn unsent(self: &Arc<Self>, bytes: usize) -> Result<UnsentGuard, ExecError> {
         let _reservation = self.reserve(bytes)?;
         self.shares.unsent_bytes.fetch_add(bytes, Ordering::Relaxed);
-        Ok(Unsent { _reservation, shares: Arc::clone(&self.shares), bytes })
+        Ok(UnsentGuard { _reservation, shares: Arc::clone(&self.shares), bytes })
     }
 
     /// Returns the user if a share limits it.
@@ -102,7 +102,7 @@ impl TenantMemory {
         Some(&self.tenant.user.as_ref().filter(|_| !self.tenant.is_administrator)?.name)
     }
 
-    /// Waits for the tenant's turn at the planner, and reserves the memory of a compilation.
+    /// Acquires a planner slot for the tenant and reserves compilation memory.
     ///
     /// # Errors
     /// There is not enough memory for a long query. Short queries always succeed, so that a full node can be
@@ -138,20 +138,20 @@ impl TenantMemory {
     /// Also returns whether the usage of the tenant has grown.
     fn add_charge(self: &Arc<Self>, bytes: usize) -> (Charge, bool) {
         let mut charged = self.charged.lock();
-        let more = rounded(*charged + bytes) - rounded(*charged);
+        let extra = round_down(*charged + bytes) - round_down(*charged);
         *charged += bytes;
-        if more > 0 {
-            self.shares.memory_usage.lock().add(&self.tenant, more);
+        if extra > 0 {
+            self.shares.memory_usage.lock().add(&self.tenant, extra);
         }
-        (Charge { memory: Arc::clone(self), bytes }, more > 0)
+        (Charge { memory: Arc::clone(self), bytes }, extra > 0)
     }
 
     /// Adds to the usage of the tenant. Returns false, and adds nothing, if that would be more than its share.
     fn add_usage(&self, bytes: u64) -> bool {
         let Shares { memory, memory_usage, .. } = &*self.shares;
-        let (headroom, least) = (memory.measure_headroom(), memory.bytes_max / 100 * AVAILABLE_PERCENT_MIN);
+        let (headroom, min) = (memory.measure_headroom(), memory.bytes_max / 100 * AVAILABLE_PERCENT_MIN);
         let mut usage = memory_usage.lock();
-        let fits = usage.allows(&self.tenant, bytes, |held| held.saturating_add_signed(headroom).max(least));
+        let fits = usage.allows(&self.tenant, bytes, |used| used.saturating_add_signed(headroom).max(min));
         if fits {
             usage.add(&self.tenant, bytes);
         }
@@ -171,12 +171,12 @@ impl TenantMemory {
 
     /// Returns whether the node exceeds the growth threshold only because of other tenants. Their memory is
     /// estimated, so their shares cannot rule that out.
-    fn may_pass_threshold(&self, Growth { graph, statement_bytes, .. }: Growth<'_>) -> bool {
+    fn may_exceed_threshold(&self, Growth { graph, statement_bytes, .. }: Growth<'_>) -> bool {
         let Shares { memory, memory_usage, .. } = &*self.shares;
         let excess = (statement_bytes as u64).saturating_sub_signed(memory.headroom());
         let other_users_bytes = self.tenant.user.as_ref().map_or(0, |_| {
             let usage = memory_usage.lock();
-            usage.total - usage.of(&self.tenant)[0]
+            usage.total - usage.get(&self.tenant)[0]
         });
         excess < other_users_bytes + self.reserve_for(graph.size_bytes() + graph.index_bytes())
             && memory.stats().used_bytes + (statement_bytes as u64) < memory.bytes_max
@@ -198,7 +198,7 @@ impl TenantMemory {
         }
         let headroom = memory.headroom() - (size / 4).min(SNAPSHOT_MARGIN_BYTES).cast_signed();
         let fits =
-            |held: u64| size + next <= database.share_of((size + held).saturating_add_signed(headroom));
+            |used: u64| size + next <= database.share_of((size + used).saturating_add_signed(headroom));
         // Statement memory is short-lived and must not block graph growth.
         (!fits(0) && !fits(memory_usage.lock().total + self.reserve_for(size))).then(|| {
             format!(
@@ -209,7 +209,7 @@ impl TenantMemory {
     }
 }
 
-fn rounded(bytes: usize) -> u64 {
+fn round_down(bytes: usize) -> u64 {
     (bytes - bytes % STEP_BYTES) as u64
 }
 
@@ -225,17 +225,17 @@ impl SharedMemory for TenantMemory {
         if memory_usage
             .lock()
             .administrator_usage(&self.tenant)
-            .is_some_and(|held| held <= ADMINISTRATOR_RESERVE_BYTES)
+            .is_some_and(|used| used <= ADMINISTRATOR_RESERVE_BYTES)
         {
-            memory.overdraw(bytes);
+            memory.force_reserve(bytes);
             return true;
         }
         memory_usage.lock().remove(&self.tenant, bytes as u64);
         false
     }
 
-    fn overdraw(&self, bytes: usize) {
-        self.shares.memory.overdraw(bytes);
+    fn force_reserve(&self, bytes: usize) {
+        self.shares.memory.force_reserve(bytes);
         self.shares.memory_usage.lock().add(&self.tenant, bytes as u64);
     }
 
@@ -246,8 +246,8 @@ impl SharedMemory for TenantMemory {
 
     fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError> {
         let memory = &self.shares.memory;
-        let rejection = || ExecError::graph_may_not_grow(memory.bytes_max, growth.next_bytes);
-        if !memory.may_grow(growth.statement_bytes) && !self.may_pass_threshold(growth) {
+        let rejection = || ExecError::growth_rejected(memory.bytes_max, growth.next_bytes);
+        if !memory.may_grow(growth.statement_bytes) && !self.may_exceed_threshold(growth) {
             memory.record_growth_rejection();
             return Err(rejection());
         }
@@ -263,14 +263,14 @@ impl SharedMemory for TenantMemory {
         // The commands that repair a full node overwrite values in `system`.
         let Some(database) = &self.tenant.database else { return true };
         let memory = &self.shares.memory;
-        let least = match database.percent.max(1) {
+        let min = match database.percent.max(1) {
             100.. => -(memory.bytes_max / 100 * OVERWRITES_PERCENT).cast_signed(),
-            // The other databases keep half of what the share leaves them.
+            // Reserve half of the remaining capacity for the other databases.
             percent => {
                 ((graph.size_bytes() + graph.index_bytes()) * (100 - percent) / percent / 2).cast_signed()
             }
         };
-        memory.measure_headroom() > least
+        memory.measure_headroom() > min
     }
 
     fn rejection(&self) -> ExecError {
@@ -289,15 +289,15 @@ impl Drop for Charge {
     fn drop(&mut self) {
         let TenantMemory { shares, tenant, charged } = &*self.memory;
         let mut charged = charged.lock();
-        let less = rounded(*charged) - rounded(*charged - self.bytes);
+        let released = round_down(*charged) - round_down(*charged - self.bytes);
         *charged -= self.bytes;
-        if less > 0 {
-            shares.memory_usage.lock().remove(tenant, less);
+        if released > 0 {
+            shares.memory_usage.lock().remove(tenant, released);
         }
     }
 }
 
-impl Drop for Unsent {
+impl Drop for UnsentGuard {
     fn drop(&mut self) {
         self.shares.unsent_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
     }

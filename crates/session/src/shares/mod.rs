@@ -1,19 +1,19 @@
 //! Shares a node's resources fairly among its users and databases.
 //!
-//! One rule serves all resources: a user or a database may hold a percentage of what the others leave. With
-//! 75 % and 1,000 transactions, the first user can open 750 and the second 188. This is the dynamic threshold
-//! of Choudhury and Hahne (1998) for the shared buffers of switches. It needs no list of tenants, and never
-//! preempts.
+//! The same rule applies to every resource: a user or database may use a percentage of the capacity not used
+//! by others. With 75 % and 1,000 transactions, the first user can open 750 and the second 188. This is the
+//! dynamic threshold of Choudhury and Hahne (1998) for the shared buffers of switches. It needs no list of
+//! tenants, and never preempts.
 //!
 //! `quota.rs` applies the rule to countable resources, `memory.rs` to memory, and `connections.rs` to
-//! clients. CPU time is rate-limited by `processor.rs`. See `docs/architecture/resource_limits.md` for the
+//! clients. CPU time is rate-limited by `cpu.rs`. See `docs/architecture/resource_limits.md` for the
 //! rationale.
 
 pub mod address_slots;
 pub mod connections;
+pub mod cpu;
 pub mod isolation;
 pub mod memory;
-pub mod processor;
 pub mod quota;
 pub mod tenant;
 
@@ -25,12 +25,12 @@ use samyama_config::{Config, SharesSection};
 use samyama_graph::{Action, Rights};
 use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
+use self::cpu::CpuThrottle;
 use self::isolation::Isolation;
-use self::processor::Processor;
 use self::quota::Quota;
-use self::tenant::{Holder, Tenant, Usage};
+use self::tenant::{ShareOwner, Tenant, Usage};
 use crate::limits::{
-    COMPILATIONS_OF_USERS_MAX, COMPOSITES_MAX, POOL_THREADS_MAX, PYTHON_CALLS_MAX, STREAMS_WAITING_MAX,
+    COMPOSITES_MAX, POOL_THREADS_MAX, PYTHON_CALLS_MAX, STREAMS_WAITING_MAX, USER_COMPILATIONS_MAX,
 };
 use crate::memory::MemoryManager;
 
@@ -54,7 +54,7 @@ pub struct Shares {
     pub isolation: Arc<Isolation>,
     pub(crate) memory: Arc<MemoryManager>,
     memory_usage: Mutex<Usage>,
-    processor: Processor,
+    cpu: CpuThrottle,
 }
 
 impl Shares {
@@ -66,14 +66,14 @@ impl Shares {
             read_threads: quota(POOL_THREADS_MAX),
             composites: quota(COMPOSITES_MAX),
             streams_waiting: quota(STREAMS_WAITING_MAX),
-            compilations: quota(COMPILATIONS_OF_USERS_MAX),
+            compilations: quota(USER_COMPILATIONS_MAX),
             spill_bytes: Quota::new(config.limits.spill_bytes_max),
             unsent_bytes: AtomicUsize::new(0),
             python_calls: quota(PYTHON_CALLS_MAX),
             isolation,
             memory,
             memory_usage: Mutex::default(),
-            processor: Processor::default(),
+            cpu: CpuThrottle::default(),
         })
     }
 
@@ -81,17 +81,17 @@ impl Shares {
     /// `system`, if there is a user.
     pub fn tenant(&self, catalog: &SystemCatalog, rights: Option<&Rights>, database: &str) -> Arc<Tenant> {
         let settings = &self.settings;
-        let has_others = catalog.standard_databases().nth(1).is_some();
+        let is_shared = catalog.standard_databases().nth(1).is_some();
         let database = Some(database).filter(|name| *name != SYSTEM);
         Arc::new(Tenant {
-            is_administrator: rights.is_some_and(|rights| rights.allow(&Action::ServerManagement.into())),
-            user: rights.map(|Rights { user, .. }| Holder {
+            is_administrator: rights.is_some_and(|rights| rights.allows(&Action::ServerManagement.into())),
+            user: rights.map(|Rights { user, .. }| ShareOwner {
                 name: Arc::clone(user),
                 percent: *settings.percent_by_user.get(&**user).unwrap_or(&settings.user_percent),
             }),
-            database: database.map(|name| Holder {
+            database: database.map(|name| ShareOwner {
                 name: name.into(),
-                percent: *settings.percent_by_database.get(name).unwrap_or(if has_others {
+                percent: *settings.percent_by_database.get(name).unwrap_or(if is_shared {
                     &settings.database_percent
                 } else {
                     &100

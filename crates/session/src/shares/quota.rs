@@ -61,7 +61,7 @@ impl Quota {
     fn fits(&self, usage: &Usage, tenant: &Tenant, amount: u64) -> bool {
         let reserve = if tenant.is_administrator { ADMINISTRATOR_RESERVE } else { 0 };
         let free = self.capacity.saturating_add(reserve).saturating_sub(usage.total);
-        amount <= free && usage.allows(tenant, amount, |held| held + free)
+        amount <= free && usage.allows(tenant, amount, |used| used + free)
     }
 
     fn grant(self: &Arc<Self>, usage: &mut Usage, tenant: &Arc<Tenant>, amount: u64) -> Permit {
@@ -71,11 +71,11 @@ impl Quota {
 
     /// Returns the position of the next waiter to serve.
     fn next_waiter(&self, QuotaState { usage, waiting }: &QuotaState) -> Option<usize> {
-        let possible = waiting
+        let eligible = waiting
             .iter()
             .enumerate()
             .filter(|(_, (tenant, sender))| !sender.is_closed() && self.fits(usage, tenant, 1));
-        possible.min_by_key(|(_, (tenant, _))| usage.of(tenant)).map(|(at, _)| at)
+        eligible.min_by_key(|(_, (tenant, _))| usage.get(tenant)).map(|(at, _)| at)
     }
 }
 
@@ -98,13 +98,13 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::shares::tenant::Holder;
+    use crate::shares::tenant::ShareOwner;
 
     fn tenant(user: &str, database: &str) -> Arc<Tenant> {
-        let holder = |name: &str, percent| Some(Holder { name: name.into(), percent });
+        let owner = |name: &str, percent| Some(ShareOwner { name: name.into(), percent });
         Arc::new(Tenant {
-            user: holder(user, 75),
-            database: holder(database, 90),
+            user: owner(user, 75),
+            database: owner(database, 90),
             is_administrator: user == "root",
         })
     }
@@ -116,21 +116,21 @@ mod tests {
     #[test]
     fn shares_leave_capacity_and_administrators_have_a_reserve() {
         let quota = Quota::new(1_000);
-        let held = [("ada", "a"), ("bob", "a"), ("eve", "a"), ("eve", "b"), ("root", "a")]
+        let permits = [("ada", "a"), ("bob", "a"), ("eve", "a"), ("eve", "b"), ("root", "a")]
             .map(|(user, database)| take_all(&quota, user, database));
-        assert_eq!(held.each_ref().map(Vec::len), [750, 150, 0, 75, 25 + 8]);
-        drop(held);
+        assert_eq!(permits.each_ref().map(Vec::len), [750, 150, 0, 75, 25 + 8]);
+        drop(permits);
         assert_eq!(quota.used(), 0);
     }
 
     #[test]
     fn lowest_usage_is_served_first_and_cancelled_waiters_hold_nothing() {
         let (quota, ada, bob) = (Quota::new(3), tenant("ada", "a"), tenant("bob", "b"));
-        let mut held = take_all(&quota, "ada", "a");
+        let mut permits = take_all(&quota, "ada", "a");
         let mut waiting = [&ada, &bob, &bob].map(|tenant| Box::pin(quota.acquire(tenant)));
         assert!(waiting.iter_mut().all(|waiter| waiter.now_or_never().is_none()));
         let [mut first, second, third] = waiting;
-        held.pop();
+        permits.pop();
         drop(second);
         let bob_permit = third.now_or_never().expect("bob overtakes ada");
         assert!(first.as_mut().now_or_never().is_none());

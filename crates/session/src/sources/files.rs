@@ -6,7 +6,7 @@ use std::path::{Component, Path, PathBuf};
 
 use samyama_exec::ExecError;
 
-use super::{percent_decoded, rejected, unreadable};
+use super::{percent_decode, rejected, unreadable};
 
 /// The files under one directory. None disables file access.
 pub struct Files {
@@ -15,7 +15,7 @@ pub struct Files {
 
 impl Files {
     /// An empty `directory` means that no file may be read.
-    pub fn below(directory: &str) -> Self {
+    pub fn new(directory: &str) -> Self {
         Self { directory: (!directory.is_empty()).then(|| directory.into()) }
     }
 
@@ -40,7 +40,7 @@ impl Files {
                     .into(),
             ));
         };
-        let decoded = percent_decoded(path).ok_or_else(|| {
+        let decoded = percent_decode(path).ok_or_else(|| {
             rejected(format!("`{url}` is not a valid URL: its percent-encoding is not valid UTF-8"))
         })?;
         let relative = Path::new(decoded.trim_start_matches('/'));
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn only_files_below_the_directory_are_read() {
+    fn files_outside_the_directory_are_rejected() {
         let outside = tempfile::tempdir().expect("a directory");
         let inside = outside.path().join("in");
         std::fs::create_dir_all(inside.join("deep")).expect("a directory");
@@ -81,7 +81,7 @@ mod tests {
         std::fs::write(inside.join("deep/a b.csv"), "1,2").expect("a file");
         std::os::unix::fs::symlink(outside.path().join("secret.csv"), inside.join("link.csv"))
             .expect("a link");
-        let files = Files::below(inside.to_str().expect("a readable path"));
+        let files = Files::new(inside.to_str().expect("a readable path"));
         assert_eq!(text(&files, "file:///deep/a%20b.csv").as_deref(), Ok("1,2"));
         assert_eq!(text(&files, "deep/a b.csv").as_deref(), Ok("1,2"));
         for url in ["../secret.csv", "file:///deep/../../secret.csv", "file:///%2e%2e/secret.csv", "link.csv"]
@@ -91,6 +91,6 @@ mod tests {
         }
         assert!(text(&files, "ftp://h/a.csv").expect_err("a scheme").contains("ftp:// is not supported"));
         assert!(text(&files, "deep").expect_err("a directory").contains("is not a file"));
-        assert!(text(&Files::below(""), "deep/a b.csv").expect_err("off").contains("load.csv_directory"));
+        assert!(text(&Files::new(""), "deep/a b.csv").expect_err("off").contains("load.csv_directory"));
     }
 }

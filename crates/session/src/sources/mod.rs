@@ -1,6 +1,6 @@
 //! LOAD CSV sources: files under one directory and allowlisted URLs. Both are disabled by default.
 
-mod fetched;
+mod downloads;
 mod files;
 mod web;
 
@@ -30,7 +30,7 @@ impl Sources {
     pub fn new(load: &Load) -> Result<Self, ConfigError> {
         let temporary = std::env::temp_dir();
         let download_directory = path::absolute(&temporary).unwrap_or(temporary);
-        Ok(Self { files: Files::below(&load.csv_directory), web: Web::new(load)?, download_directory })
+        Ok(Self { files: Files::new(&load.csv_directory), web: Web::new(load)?, download_directory })
     }
 }
 
@@ -49,12 +49,12 @@ impl FileSource for Sources {
             if wait_limits.may_wait {
                 self.web.open(url, wait_limits.until)
             } else {
-                Err(ExecError::budget_spent())
+                Err(ExecError::budget_exceeded())
             }
         };
         match downloads {
             Some(downloads) => {
-                fetched::open_once(url, wait_limits, downloads, &self.download_directory, open)
+                downloads::open_once(url, wait_limits, downloads, &self.download_directory, open)
             }
             None => open(),
         }
@@ -73,7 +73,7 @@ fn unreadable(url: &str, reason: impl Display) -> ExecError {
 }
 
 /// Decodes the escapes of a path. Returns None if one of them is invalid, or if the result is not UTF-8.
-fn percent_decoded(path: &str) -> Option<String> {
+fn percent_decode(path: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(path.len());
     let mut rest = path.bytes();
     while let Some(byte) = rest.next() {

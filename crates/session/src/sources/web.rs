@@ -13,7 +13,7 @@ use ureq::http::{Response, StatusCode, Uri, header};
 use ureq::tls::{RootCerts, TlsConfig};
 use ureq::{Agent, Body, BodyReader};
 
-use super::{percent_decoded, rejected, unreadable};
+use super::{percent_decode, rejected, unreadable};
 use crate::limits::CSV_REDIRECTS_MAX;
 
 pub struct Web {
@@ -34,7 +34,7 @@ struct Address {
 
 impl Address {
     /// Parses a URL, or returns why it is unsupported.
-    fn of(text: &str) -> Result<Self, &'static str> {
+    fn parse(text: &str) -> Result<Self, &'static str> {
         let uri: Uri = text.parse().map_err(|_| "it is not a valid URL")?;
         let (Some(scheme), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
             return Err("it is not an absolute URL");
@@ -50,7 +50,7 @@ impl Address {
             _ => return Err("its scheme is not http or https"),
         };
         // Servers interpret invalid escapes, `.` and `..` inconsistently, so such paths are rejected.
-        let path = percent_decoded(uri.path()).ok_or("its percent-encoding is not valid UTF-8")?;
+        let path = percent_decode(uri.path()).ok_or("its percent-encoding is not valid UTF-8")?;
         if path.split(['/', '\\']).any(|part| matches!(part, "." | "..")) {
             return Err("its path contains . or .. segments");
         }
@@ -61,9 +61,9 @@ impl Address {
     /// Returns true if `other` is on the same server, and its path is the same or below.
     fn covers(&self, other: &Address) -> bool {
         let is_server = (&self.scheme, &self.host, self.port) == (&other.scheme, &other.host, other.port);
-        let below = other.path.strip_prefix(self.path.as_str());
+        let suffix = other.path.strip_prefix(self.path.as_str());
         is_server
-            && below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || self.path.ends_with('/'))
+            && suffix.is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || self.path.ends_with('/'))
     }
 }
 
@@ -92,7 +92,7 @@ impl Web {
     /// The allowlist contains an invalid URL.
     pub fn new(load: &Load) -> Result<Self, ConfigError> {
         let address = |text: &String| {
-            Address::of(text)
+            Address::parse(text)
                 .map_err(|reason| ConfigError(format!("load.csv_web_allowed: `{text}`: {reason}")))
         };
         Ok(Self {
@@ -113,14 +113,14 @@ impl Web {
         let mut at = url.to_owned();
         for _ in 0..=CSV_REDIRECTS_MAX {
             self.admit(url, &at)?;
-            let left = end.saturating_duration_since(Instant::now()).max(Duration::from_millis(1));
-            let request = self.agent.get(&at).config().timeout_global(Some(left)).build();
+            let remaining = end.saturating_duration_since(Instant::now()).max(Duration::from_millis(1));
+            let request = self.agent.get(&at).config().timeout_global(Some(remaining)).build();
             let response = request.call().map_err(|error| unreadable(url, self.describe(error)))?;
             if !response.status().is_redirection() {
                 return self.body(url, response);
             }
             let location = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok());
-            at = location.and_then(|location| redirected(&at, location)).ok_or_else(|| {
+            at = location.and_then(|location| resolve_redirect(&at, location)).ok_or_else(|| {
                 unreadable(url, format!("a redirect ({}) has no valid location", response.status()))
             })?;
         }
@@ -137,12 +137,13 @@ impl Web {
                 "LOAD CSV downloads are disabled: `{url}` is not in load.csv_web_allowed, which is empty"
             )));
         }
-        let address = Address::of(at).map_err(|reason| rejected(format!("Cannot read `{at}`: {reason}")))?;
+        let address =
+            Address::parse(at).map_err(|reason| rejected(format!("Cannot read `{at}`: {reason}")))?;
         if self.allowed.iter().any(|allowed| allowed.covers(&address)) {
             return Ok(());
         }
-        let led = if url == at { String::new() } else { format!(" (`{url}` was redirected there)") };
-        Err(rejected(format!("`{at}` does not match a prefix in load.csv_web_allowed{led}")))
+        let via = if url == at { String::new() } else { format!(" (`{url}` was redirected there)") };
+        Err(rejected(format!("`{at}` does not match a prefix in load.csv_web_allowed{via}")))
     }
 
     fn body(&self, url: &str, response: Response<Body>) -> Result<Box<dyn Read + Send>, ExecError> {
@@ -159,13 +160,18 @@ impl Web {
         if body.content_length().is_some_and(|bytes| bytes > self.bytes_max) {
             return Err(unreadable(url, self.too_large()));
         }
-        let (too_large, late) = (self.too_large(), self.late());
-        Ok(Box::new(Bounded { reader: body.into_reader(), left: self.bytes_max, too_large, late }))
+        let (too_large, timed_out) = (self.too_large(), self.timeout_message());
+        Ok(Box::new(LimitedReader {
+            reader: body.into_reader(),
+            remaining: self.bytes_max,
+            too_large,
+            timed_out,
+        }))
     }
 
     fn describe(&self, error: ureq::Error) -> String {
         match error {
-            ureq::Error::Timeout(_) => self.late(),
+            ureq::Error::Timeout(_) => self.timeout_message(),
             error => error.to_string(),
         }
     }
@@ -174,7 +180,7 @@ impl Web {
         format!("it exceeds load.csv_web_bytes_max ({} bytes)", self.bytes_max)
     }
 
-    fn late(&self) -> String {
+    fn timeout_message(&self) -> String {
         format!(
             "the download exceeded load.csv_web_timeout_ms ({}) or the transaction timeout",
             self.timeout.as_millis()
@@ -183,23 +189,23 @@ impl Web {
 }
 
 /// A size-limited response body.
-struct Bounded {
+struct LimitedReader {
     reader: BodyReader<'static>,
-    left: u64,
+    remaining: u64,
     too_large: String,
-    late: String,
+    timed_out: String,
 }
 
-impl Read for Bounded {
+impl Read for LimitedReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         // The errors of the HTTP client come wrapped in an `io::Error`.
         let read = self.reader.read(buffer).map_err(|error| match ureq::Error::from(error) {
-            ureq::Error::Timeout(_) => io::Error::new(io::ErrorKind::TimedOut, self.late.clone()),
+            ureq::Error::Timeout(_) => io::Error::new(io::ErrorKind::TimedOut, self.timed_out.clone()),
             ureq::Error::Io(error) => error,
             error => io::Error::other(error),
         })?;
-        match self.left.checked_sub(read as u64) {
-            Some(left) => self.left = left,
+        match self.remaining.checked_sub(read as u64) {
+            Some(remaining) => self.remaining = remaining,
             None => return Err(io::Error::other(self.too_large.clone())),
         }
         Ok(read)
@@ -208,7 +214,7 @@ impl Read for Bounded {
 
 /// Resolves a redirect. `location` may be an absolute or scheme-relative URL, an absolute or relative path,
 /// or a query string.
-fn redirected(from: &str, location: &str) -> Option<String> {
+fn resolve_redirect(from: &str, location: &str) -> Option<String> {
     let location = location.split('#').next().unwrap_or_default();
     if location.contains("://") && !location.starts_with(['/', '?']) {
         return Some(location.to_owned());
@@ -230,8 +236,8 @@ mod tests {
     use super::*;
 
     fn covers(allowed: &str, url: &str) -> bool {
-        let allowed = Address::of(allowed).expect("an address");
-        Address::of(url).is_ok_and(|address| allowed.covers(&address))
+        let allowed = Address::parse(allowed).expect("an address");
+        Address::parse(url).is_ok_and(|address| allowed.covers(&address))
     }
 
     #[test]
@@ -281,7 +287,7 @@ mod tests {
             ("../c.csv", Some("http://h:8000/a/../c.csv")),
             ("", None),
         ] {
-            assert_eq!(redirected(from, location).as_deref(), expected, "{location}");
+            assert_eq!(resolve_redirect(from, location).as_deref(), expected, "{location}");
         }
     }
 }

@@ -43,8 +43,8 @@ enum States {
 
 /// Updates a group's minimum or maximum.
 #[inline(always)]
-fn improve(best: &mut Value, cell: Cell<'_>, wanted: Ordering) {
-    if !cell.is_null() && (matches!(best, Value::Null) || cell.order((&*best).into()) == wanted) {
+fn update_extreme(best: &mut Value, cell: Cell<'_>, ordering: Ordering) {
+    if !cell.is_null() && (matches!(best, Value::Null) || cell.order((&*best).into()) == ordering) {
         *best = cell.to_value();
     }
 }
@@ -160,18 +160,18 @@ impl<'a> ColumnAggregate<'a> {
                     }
                 }
             }
-            (States::Extremes(values, wanted), [ChunkColumn::Integers(numbers)]) if values.len() == 1 => {
+            (States::Extremes(values, ordering), [ChunkColumn::Integers(numbers)]) if values.len() == 1 => {
                 let numbers = numbers.iter().copied();
-                let best = if wanted.is_lt() {
+                let best = if ordering.is_lt() {
                     numbers.fold(i64::MAX, i64::min)
                 } else {
                     numbers.fold(i64::MIN, i64::max)
                 };
-                improve(&mut values[0], Cell::Integer(best), *wanted);
+                update_extreme(&mut values[0], Cell::Integer(best), *ordering);
             }
-            (States::Extremes(values, wanted), arguments) => {
+            (States::Extremes(values, ordering), arguments) => {
                 for (row, group) in rows {
-                    improve(&mut values[group], arguments[0].cell(row), *wanted);
+                    update_extreme(&mut values[group], arguments[0].cell(row), *ordering);
                 }
             }
             (States::Others(others), arguments) => {
@@ -191,14 +191,14 @@ impl<'a> ColumnAggregate<'a> {
         groups: &[u32],
         context: &mut Context<'a>,
     ) -> Result<()> {
-        let whole = |arguments| AggregateInput { groups: groups.to_vec(), arguments };
+        let batch = |arguments| AggregateInput { groups: groups.to_vec(), arguments };
         match (&mut self.states, part.states) {
-            (_, States::Counts(counts)) => self.update(&whole(Vec::new()), Some(&counts), context)?,
+            (_, States::Counts(counts)) => self.update(&batch(Vec::new()), Some(&counts), context)?,
             (_, States::Extremes(values, _)) => {
-                self.update(&whole(vec![ChunkColumn::Values(values)]), None, context)?
+                self.update(&batch(vec![ChunkColumn::Values(values)]), None, context)?
             }
-            (States::Sums(own), States::Sums(sums)) => {
-                groups.iter().zip(sums).for_each(|(group, sum)| own[*group as usize].add_integers_of(&sum));
+            (States::Sums(target), States::Sums(sums)) => {
+                groups.iter().zip(sums).for_each(|(group, sum)| target[*group as usize].merge_integers(&sum));
             }
             _ => {}
         }

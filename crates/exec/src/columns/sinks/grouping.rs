@@ -5,7 +5,7 @@ use super::aggregate::{AggregateInput, ColumnAggregate};
 use crate::columns::chunk::Chunk;
 use crate::columns::column::ChunkColumn;
 use crate::columns::keys::KeyTable;
-use crate::columns::steps::{Need, PlanStep};
+use crate::columns::steps::{PlanStep, Requirements};
 use crate::columns::vectorized::VectorizedExpression;
 use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
@@ -30,7 +30,7 @@ fn aggregates_of(operator: &Operator) -> &[plan::Aggregate] {
 
 impl<'a> Grouping<'a> {
     /// Returns the group of each row, and creates the groups that are new.
-    fn groups_of(
+    fn assign_groups(
         &mut self,
         keys: &[&ChunkColumn<'a>],
         rows: usize,
@@ -39,13 +39,13 @@ impl<'a> Grouping<'a> {
         if rows == 0 {
             return Ok(Vec::new());
         }
-        let is_one = keys.iter().all(|key| matches!(key, ChunkColumn::Same(_)));
-        let inserted = self.groups.keys.insert(keys, if is_one { 1 } else { rows })?;
+        let is_constant = keys.iter().all(|key| matches!(key, ChunkColumn::Constant(_)));
+        let inserted = self.groups.keys.insert(keys, if is_constant { 1 } else { rows })?;
         context.memory.track()?;
         for aggregate in &mut self.groups.aggregates {
             aggregate.add_groups(inserted.new.len(), context)?;
         }
-        Ok(if is_one { vec![inserted.numbers[0]; rows] } else { inserted.numbers })
+        Ok(if is_constant { vec![inserted.numbers[0]; rows] } else { inserted.numbers })
     }
 }
 
@@ -76,26 +76,27 @@ impl<'a> Sink<'a> for Grouping<'a> {
         let mut grouping = Grouping { key_slots, keys, arguments, groups };
         if key_slots.is_empty() {
             // Without keys there is one group, even without rows.
-            grouping.groups_of(&[], 1, context)?;
+            grouping.assign_groups(&[], 1, context)?;
         }
         Ok(grouping)
     }
 
-    fn need(step: &PlanStep<'a>) -> Need {
+    fn requirements(step: &PlanStep<'a>) -> Requirements {
         use AggregateFunction as F;
         // Weights lose the order of repeated rows. A list depends on it, and so does a sum of floats.
         let ignores_order = |aggregate: &plan::Aggregate| {
             aggregate.distinct || matches!(aggregate.function, F::CountStar | F::Count | F::Min | F::Max)
         };
-        let takes_weights = aggregates_of(step.operator).iter().all(ignores_order);
-        Need { slots: step.operator.slots_used(), takes_weights, takes_all: true }
+        let accepts_weights = aggregates_of(step.operator).iter().all(ignores_order);
+        Requirements { slots: step.operator.slots_used(), accepts_weights, consumes_all: true }
     }
 
     fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
         let keys: Vec<_> =
             self.keys.iter_mut().map(|key| key.evaluate(chunk, context)).collect::<Result<_>>()?;
         keys.iter().try_for_each(|key| key.check_short())?;
-        let groups = self.groups_of(&Vec::from_iter(keys.iter().map(|key| &**key)), chunk.rows, context)?;
+        let groups =
+            self.assign_groups(&Vec::from_iter(keys.iter().map(|key| &**key)), chunk.rows, context)?;
         for (aggregate, compiled_arguments) in self.groups.aggregates.iter_mut().zip(&mut self.arguments) {
             let arguments = VectorizedExpression::evaluate_all(compiled_arguments, chunk, context)?;
             let plan = aggregate.plan;
@@ -116,9 +117,9 @@ impl<'a> Sink<'a> for Grouping<'a> {
     }
 
     fn merge(&mut self, part: ColumnGroups<'a>, context: &mut Context<'a>) -> Result<()> {
-        let groups = self.groups_of(&Vec::from_iter(&part.keys.columns), part.keys.len(), context)?;
+        let groups = self.assign_groups(&Vec::from_iter(&part.keys.columns), part.keys.len(), context)?;
         let mut pairs = self.groups.aggregates.iter_mut().zip(part.aggregates);
-        pairs.try_for_each(|(own, other)| own.merge(other, &groups, context))
+        pairs.try_for_each(|(aggregate, other)| aggregate.merge(other, &groups, context))
     }
 
     fn finish(self, _: &Context<'a>) -> Result<Chunk<'a>> {

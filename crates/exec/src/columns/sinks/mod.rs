@@ -9,15 +9,15 @@ pub(super) use self::grouping::Grouping;
 pub(super) use self::sorting::Sorting;
 use super::chunk::{Chunk, positions};
 use super::pipeline::{Pipeline, Stage};
-use super::stages::Built;
-use super::steps::{Need, PlanStep};
+use super::stages::StageResult;
+use super::steps::{PlanStep, Requirements};
 use super::{Result, RuntimeConfig};
 use crate::expression::Context;
 use crate::plan::{Operator, SlotSet};
 
 /// Collects chunks. Several threads can each fill a sink from one range of the input.
 pub(super) trait Sink<'a>: Sized {
-    /// What a sink has collected, without its compiled expressions.
+    /// A sink's partial result, without its compiled expressions.
     type Part: Send;
 
     /// `is_first` is true for the sink that receives the start of the input.
@@ -28,8 +28,8 @@ pub(super) trait Sink<'a>: Sized {
         context: &mut Context<'a>,
     ) -> Result<Self>;
 
-    /// Returns what the sink needs from its input.
-    fn need(step: &PlanStep<'a>) -> Need;
+    /// Returns the sink's input requirements.
+    fn requirements(step: &PlanStep<'a>) -> Requirements;
 
     fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()>;
 
@@ -43,7 +43,7 @@ pub(super) trait Sink<'a>: Sized {
 }
 
 /// The stage that fills a sink, and then returns its result in chunks.
-struct Collected<'a, S> {
+struct SinkStage<'a, S> {
     step: PlanStep<'a>,
     /// The input and the sink, until they have run.
     work: Option<(Pipeline<'a>, S)>,
@@ -56,16 +56,16 @@ pub(super) fn stage<'a, S: Sink<'a> + 'a>(
     input: &'a Operator,
     config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
-) -> Built<'a> {
-    let input = Pipeline::of(input, step.number_of(0), S::need(step), config, context)?;
+) -> StageResult<'a> {
+    let input = Pipeline::build(input, step.number_of(0), S::requirements(step), config, context)?;
     let work = Some((input, S::new(step, true, config, context)?));
-    Ok(Box::new(Collected { step: step.clone(), work, result: Chunk::default(), at: 0 }))
+    Ok(Box::new(SinkStage { step: step.clone(), work, result: Chunk::default(), at: 0 }))
 }
 
-impl<'a, S: Sink<'a>> Stage<'a> for Collected<'a, S> {
+impl<'a, S: Sink<'a>> Stage<'a> for SinkStage<'a, S> {
     fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
         let Some((mut pipeline, mut sink)) = self.work.take() else {
-            unreachable!("a sink is never inside a subquery that runs for chunks, so it is fed once");
+            unreachable!("a sink is never inside a vectorized subquery, so it is fed once");
         };
         pipeline.feed(input);
         parallel::fill(&mut sink, &self.step, &mut pipeline, context)?;
@@ -73,15 +73,15 @@ impl<'a, S: Sink<'a>> Stage<'a> for Collected<'a, S> {
         Ok(())
     }
 
-    fn next(&mut self, wanted: usize, _: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+    fn next(&mut self, target_rows: usize, _: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
         if self.at >= self.result.rows {
             self.result = Chunk::default();
             return Ok(None);
         }
-        if self.at == 0 && self.result.rows <= wanted {
+        if self.at == 0 && self.result.rows <= target_rows {
             return Ok(Some(std::mem::take(&mut self.result)));
         }
-        let rows = positions(self.at..self.result.rows.min(self.at + wanted));
+        let rows = positions(self.at..self.result.rows.min(self.at + target_rows));
         self.at += rows.len();
         Ok(Some(self.result.pick(&rows, SlotSet::ALL)))
     }

@@ -54,10 +54,11 @@ pub(super) fn fill<'a, S: Sink<'a>>(
     loop {
         let (mut round, mut weight) = (Vec::new(), 0);
         while weight < ROUND_CHUNKS_MAX
-            && let Some(chunk) = pipeline.next_of(lower.clone(), &mut input, chunks.rows.get(), context)?
+            && let Some(chunk) =
+                pipeline.next_in_range(lower.clone(), &mut input, chunks.rows.get(), context)?
         {
             let is_computed = |column: &ChunkColumn<'_>| match column {
-                ChunkColumn::Same(_) => column.bytes(0) > 1_024,
+                ChunkColumn::Constant(_) => column.bytes(0) > 1_024,
                 _ => matches!(column, ChunkColumn::Values(_)),
             };
             weight += if chunk.columns.iter().any(|(_, column)| is_computed(column)) {
@@ -77,23 +78,26 @@ pub(super) fn fill<'a, S: Sink<'a>>(
                 continue;
             }
         }
-        Round { morsels: morsels(round, rows), step, cut: lower.end, cores }.run(sink, pipeline, context)?;
+        Round { morsels: morsels(round, rows), step, split_at: lower.end, cores }
+            .run(sink, pipeline, context)?;
         if is_last {
             return Ok(());
         }
     }
 }
 
-/// Runs the stages from `cut` on for some input, and adds their rows to the sink.
+/// Runs the stages starting at `split_at` on some input, and adds their rows to the sink.
 fn run<'a, S: Sink<'a>>(
     sink: &mut S,
     pipeline: &mut Pipeline<'a>,
-    cut: usize,
+    split_at: usize,
     mut input: VecDeque<Chunk<'a>>,
     context: &mut Context<'a>,
 ) -> Result<()> {
-    let wanted = pipeline.config.chunks.rows.get();
-    while let Some(chunk) = pipeline.next_of(cut..pipeline.steps.len(), &mut input, wanted, context)? {
+    let target_rows = pipeline.config.chunks.rows.get();
+    while let Some(chunk) =
+        pipeline.next_in_range(split_at..pipeline.steps.len(), &mut input, target_rows, context)?
+    {
         context.steps(chunk.rows)?;
         sink.add(&chunk, context)?;
     }
@@ -118,24 +122,24 @@ struct Round<'r, 'a> {
     /// The step of the sink.
     step: &'r PlanStep<'a>,
     /// The position of the first upper stage.
-    cut: usize,
+    split_at: usize,
     cores: &'a dyn SpareCores,
 }
 
-/// What the threads of a round share.
+/// State shared by the threads of a round.
 struct ParallelState<'a, P> {
     fork: Fork<'a>,
     steps: Vec<PlanStep<'a>>,
     config: RuntimeConfig<'a>,
     /// The remaining morsel ranges, one per sink.
     spans: Mutex<Vec<Range<usize>>>,
-    done: Mutex<Vec<Done<P>>>,
+    done: Mutex<Vec<PartialResult<P>>>,
     /// Memory allocated by helpers, to be charged to the statement.
-    left_bytes: AtomicIsize,
+    helper_bytes: AtomicIsize,
 }
 
 /// A sink that was filled from a range of morsels.
-struct Done<P> {
+struct PartialResult<P> {
     morsels: Range<usize>,
     part: P,
     hits: u64,
@@ -179,31 +183,31 @@ impl<'a> Round<'_, 'a> {
         pipeline: &mut Pipeline<'a>,
         context: &mut Context<'a>,
     ) -> Result<()> {
-        let (began, count, mut at) = (Instant::now(), self.morsels.len(), 0);
+        let (started, count, mut at) = (Instant::now(), self.morsels.len(), 0);
         while at < count {
             let is_large = pipeline.config.chunks.threads == Parallelism::AtOnce
-                || (began.elapsed() > WORK_MIN / 8
-                    && began.elapsed() * (count - at) as u32 > WORK_MIN * at as u32);
+                || (started.elapsed() > WORK_MIN / 8
+                    && started.elapsed() * (count - at) as u32 > WORK_MIN * at as u32);
             if is_large && let helpers @ 1.. = self.cores.free().min(count - at - 1) {
                 return self.share(at, helpers, sink, pipeline, context);
             }
-            self.run_here(at..at + 1, sink, pipeline, context)?;
+            self.run_inline(at..at + 1, sink, pipeline, context)?;
             at += 1;
         }
         Ok(())
     }
 
-    fn run_here<S: Sink<'a>>(
+    fn run_inline<S: Sink<'a>>(
         &self,
         morsels: Range<usize>,
         sink: &mut S,
         pipeline: &mut Pipeline<'a>,
         context: &mut Context<'a>,
     ) -> Result<()> {
-        run(sink, pipeline, self.cut, self.morsels[morsels].iter().cloned().collect(), context)
+        run(sink, pipeline, self.split_at, self.morsels[morsels].iter().cloned().collect(), context)
     }
 
-    /// Runs the morsels from `at` on together with some helpers.
+    /// Runs the morsels starting at `at`, with helper threads.
     fn share<S: Sink<'a>>(
         &self,
         mut at: usize,
@@ -214,29 +218,29 @@ impl<'a> Round<'_, 'a> {
     ) -> Result<()> {
         let shared = &ParallelState {
             fork: context.fork(pipeline.config.graph, helpers + 1),
-            steps: pipeline.steps[self.cut..].to_vec(),
+            steps: pipeline.steps[self.split_at..].to_vec(),
             config: pipeline.config,
             spans: Mutex::new(std::iter::once(at..self.morsels.len()).collect()),
             done: Mutex::default(),
-            left_bytes: AtomicIsize::new(0),
+            helper_bytes: AtomicIsize::new(0),
         };
         let spans: Vec<usize> = (0..helpers).map_while(|_| shared.split()).collect();
-        let help = |helper: usize| self.help::<S>(Some(spans[helper]), shared);
+        let run_helper = |helper: usize| self.run_helper::<S>(Some(spans[helper]), shared);
         let mut outcome = Ok(());
-        let times = self.cores.share(spans.len(), &help, &mut || {
+        let times = self.cores.share(spans.len(), &run_helper, &mut || {
             let stop = StopOnDrop(&shared.fork.stop);
             while let Some(morsel) = shared.next_morsel(0) {
                 at = morsel + 1;
-                outcome = self.run_here(morsel..at, sink, pipeline, context);
+                outcome = self.run_inline(morsel..at, sink, pipeline, context);
                 if outcome.is_err() {
                     return;
                 }
             }
-            self.help::<S>(shared.split(), shared);
+            self.run_helper::<S>(shared.split(), shared);
             // Let the helpers finish their current morsels.
             std::mem::forget(stop);
         });
-        add_to_balance(shared.left_bytes.load(Ordering::Relaxed));
+        add_to_balance(shared.helper_bytes.load(Ordering::Relaxed));
         outcome?;
         context.statement.helpers = context.statement.helpers.max(times.len());
         if let Some(number) = self.step.number {
@@ -245,26 +249,26 @@ impl<'a> Round<'_, 'a> {
         let mut parts = std::mem::take(&mut *lock(&shared.done));
         parts.sort_unstable_by_key(|done| done.morsels.start);
         for done in parts {
-            self.run_here(at..done.morsels.start, sink, pipeline, context)?;
+            self.run_inline(at..done.morsels.start, sink, pipeline, context)?;
             sink.merge(done.part, context)?;
             context.add_measurements(done.hits, &done.profile);
             at = done.morsels.end;
         }
-        self.run_here(at..self.morsels.len(), sink, pipeline, context)
+        self.run_inline(at..self.morsels.len(), sink, pipeline, context)
     }
 
     /// Processes ranges until none remain or one fails.
-    fn help<S: Sink<'a>>(&self, mut span: Option<usize>, shared: &ParallelState<'a, S::Part>) {
+    fn run_helper<S: Sink<'a>>(&self, mut span: Option<usize>, shared: &ParallelState<'a, S::Part>) {
         untracked(|| {
             let before = balance_bytes();
             let mut context = shared.fork.context();
-            while let Some(own) = span
-                && self.fill_part::<S>(own, shared, &mut context).is_ok()
+            while let Some(current) = span
+                && self.fill_part::<S>(current, shared, &mut context).is_ok()
             {
                 span = shared.split();
             }
             drop(context);
-            shared.left_bytes.fetch_add(balance_bytes().wrapping_sub(before), Ordering::Relaxed);
+            shared.helper_bytes.fetch_add(balance_bytes().wrapping_sub(before), Ordering::Relaxed);
         });
     }
 
@@ -284,7 +288,7 @@ impl<'a> Round<'_, 'a> {
         if let Some(morsels) = morsels {
             let (hits, profile) =
                 (std::mem::take(&mut context.statement.hits), std::mem::take(&mut context.statement.profile));
-            let done = Done { morsels, part: sink.into_part(), hits, profile };
+            let done = PartialResult { morsels, part: sink.into_part(), hits, profile };
             lock(&shared.done).push(done);
         }
         Ok(())

@@ -9,7 +9,7 @@ use crate::columns::cell::Cell;
 use crate::columns::chunk::{Chunk, append, positions, select};
 use crate::columns::column::ChunkColumn;
 use crate::columns::stages::count;
-use crate::columns::steps::{Need, PlanStep};
+use crate::columns::steps::{PlanStep, Requirements};
 use crate::columns::vectorized::VectorizedExpression;
 use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
@@ -21,7 +21,7 @@ pub(in crate::columns) struct Sorting<'a> {
     descending: &'a [bool],
     limit: usize,
     slots: SlotSet,
-    kept: SortBuffer<'a>,
+    buffer: SortBuffer<'a>,
     /// At least `limit` rows have a first key that sorts at or before this value.
     bound: Option<Value>,
 }
@@ -79,21 +79,26 @@ impl<'a> Sorting<'a> {
     }
 
     /// Keeps the rows that can still be in the top N.
-    fn keep(&mut self, rows: &Chunk<'a>, keys: &[ChunkColumn<'a>], context: &mut Context<'a>) -> Result<()> {
-        let taken = if rows.rows > self.limit {
+    fn retain_top(
+        &mut self,
+        rows: &Chunk<'a>,
+        keys: &[ChunkColumn<'a>],
+        context: &mut Context<'a>,
+    ) -> Result<()> {
+        let selected = if rows.rows > self.limit {
             interruptibly(context, |checkpoint| self.first_rows(keys, rows.rows, checkpoint))?
         } else {
             positions(0..rows.rows)
         };
-        if let (Some(last), Some(key)) = (taken.last().filter(|_| rows.rows > self.limit), keys.first()) {
+        if let (Some(last), Some(key)) = (selected.last().filter(|_| rows.rows > self.limit), keys.first()) {
             self.bound = Some(key.value(*last as usize));
         }
-        self.kept.rows.append(rows, &taken);
-        self.kept.keys.iter_mut().zip(keys).for_each(|(own, key)| append(own, key, &taken));
+        self.buffer.rows.append(rows, &selected);
+        self.buffer.keys.iter_mut().zip(keys).for_each(|(target, key)| append(target, key, &selected));
         context.memory.track()?;
-        if self.kept.rows.rows > self.limit.saturating_mul(2) {
-            let all = std::mem::replace(&mut self.kept, SortBuffer::new(self.slots, keys.len()));
-            return self.keep(&all.rows, &all.keys, context);
+        if self.buffer.rows.rows > self.limit.saturating_mul(2) {
+            let all = std::mem::replace(&mut self.buffer, SortBuffer::new(self.slots, keys.len()));
+            return self.retain_top(&all.rows, &all.keys, context);
         }
         Ok(())
     }
@@ -118,19 +123,23 @@ impl<'a> Sink<'a> for Sorting<'a> {
                 .as_ref()
                 .map_or(Ok(usize::MAX), |limit| count(limit, "LIMIT", config, context))?,
             slots,
-            kept: SortBuffer::new(slots, plan.keys.len()),
+            buffer: SortBuffer::new(slots, plan.keys.len()),
             bound: None,
         })
     }
 
-    fn need(step: &PlanStep<'a>) -> Need {
-        Need { slots: step.need.slots | step.operator.slots_used(), takes_weights: false, takes_all: true }
+    fn requirements(step: &PlanStep<'a>) -> Requirements {
+        Requirements {
+            slots: step.required.slots | step.operator.slots_used(),
+            accepts_weights: false,
+            consumes_all: true,
+        }
     }
 
     fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
         let (Some(bound), [first, others @ ..]) = (&self.bound, &mut self.compiled_arguments[..]) else {
             let keys = VectorizedExpression::evaluate_short(&mut self.compiled_arguments, chunk, context)?;
-            return self.keep(chunk, &keys, context);
+            return self.retain_top(chunk, &keys, context);
         };
         let first = first.evaluate(chunk, context)?;
         first.check_short()?;
@@ -147,21 +156,21 @@ impl<'a> Sink<'a> for Sorting<'a> {
         let rows = chunk.pick(&candidates, SlotSet::ALL);
         let mut keys = VectorizedExpression::evaluate_short(others, &rows, context)?;
         keys.insert(0, first.pick(&candidates));
-        self.keep(&rows, &keys, context)
+        self.retain_top(&rows, &keys, context)
     }
 
     fn into_part(self) -> SortBuffer<'a> {
-        self.kept
+        self.buffer
     }
 
     fn merge(&mut self, part: SortBuffer<'a>, context: &mut Context<'a>) -> Result<()> {
-        self.keep(&part.rows, &part.keys, context)
+        self.retain_top(&part.rows, &part.keys, context)
     }
 
     fn finish(self, context: &Context<'a>) -> Result<Chunk<'a>> {
         let sorted = interruptibly(context, |checkpoint| {
-            self.first_rows(&self.kept.keys, self.kept.rows.rows, checkpoint)
+            self.first_rows(&self.buffer.keys, self.buffer.rows.rows, checkpoint)
         })?;
-        Ok(self.kept.rows.pick(&sorted, SlotSet::ALL))
+        Ok(self.buffer.rows.pick(&sorted, SlotSet::ALL))
     }
 }

@@ -1,11 +1,11 @@
 //! Runs the right side of an Apply or OptionalApply for a whole chunk at once.
 
-use super::Built;
+use super::StageResult;
 use crate::columns::cell::{NONE, NULL_ID};
 use crate::columns::chunk::{Chunk, positions};
 use crate::columns::column::ChunkColumn;
 use crate::columns::pipeline::{Pipeline, Stage};
-use crate::columns::steps::{Need, PlanStep};
+use crate::columns::steps::{PlanStep, Requirements};
 use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
 use crate::plan::{Operator, SlotSet};
@@ -29,15 +29,21 @@ pub(super) fn build<'a>(
     step: &PlanStep<'a>,
     config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
-) -> Built<'a> {
+) -> StageResult<'a> {
     let written =
-        optional.map_or_else(|| step.slots_from(right), |slots| SlotSet::of(slots) & step.need.slots);
+        optional.map_or_else(|| step.slots_from(right), |slots| SlotSet::new(slots) & step.required.slots);
     Ok(Box::new(ApplyStage {
-        right: Pipeline::of(right, step.number_of(1), Need { slots: written, ..step.need }, config, context)?,
+        right: Pipeline::build(
+            right,
+            step.number_of(1),
+            Requirements { slots: written, ..step.required },
+            config,
+            context,
+        )?,
         is_optional: optional.is_some(),
         used: right.subtree_slots(Operator::slots_used) | written,
         written,
-        passed: step.need.slots - written,
+        passed: step.required.slots - written,
         input: Chunk::default(),
         next_unmatched: 0,
     }))
@@ -94,8 +100,9 @@ impl<'a> Stage<'a> for ApplyStage<'a> {
         Ok(())
     }
 
-    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
-        let mut right = match self.right.next(wanted, context)?.map(|chunk| chunk.only(self.written)) {
+    fn next(&mut self, target_rows: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        let mut right = match self.right.next(target_rows, context)?.map(|chunk| chunk.project(self.written))
+        {
             Some(matches) if self.is_optional => self.with_nulls(matches),
             Some(matches) => matches,
             None if self.is_optional && (self.next_unmatched as usize) < self.input.rows => self.last_nulls(),
@@ -104,7 +111,7 @@ impl<'a> Stage<'a> for ApplyStage<'a> {
         let mut chunk = self.input.repeat(&right.origins.unwrap_or_default(), self.passed);
         chunk.columns.append(&mut right.columns);
         if let Some(weights) = right.weights {
-            chunk.weigh(weights);
+            chunk.scale_weights(weights);
         }
         Ok(Some(chunk))
     }

@@ -2,7 +2,7 @@
 
 use samyama_graph::Value;
 
-use super::Built;
+use super::StageResult;
 use crate::columns::chunk::Chunk;
 use crate::columns::column::{NEW_BYTES_MAX, new_bytes};
 use crate::columns::pipeline::Stage;
@@ -29,13 +29,13 @@ pub(super) fn build<'a>(
     step: &PlanStep<'a>,
     config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
-) -> Built<'a> {
-    let (operator, needed) = (step.operator, step.need.slots);
+) -> StageResult<'a> {
+    let (operator, needed) = (step.operator, step.required.slots);
     let input = operator.input().filter(|_| step.role() != StepRole::Source);
     let collect_slots = if input.is_some() { Operator::slots_above_input } else { Operator::subtree_slots };
     let written = collect_slots(operator, Operator::slots_written) & needed;
     Ok(Box::new(ByRow {
-        source: OperatorBuilder::within(context, step.number_of(0), |builder| {
+        source: OperatorBuilder::with_context(context, step.number_of(0), |builder| {
             builder.build_stage(operator, input, needed)
         })?,
         row: vec![Value::Null; config.slots],
@@ -54,12 +54,12 @@ impl<'a> Stage<'a> for ByRow<'a> {
         Ok(())
     }
 
-    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+    fn next(&mut self, target_rows: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
         if self.at == self.input.rows {
             return Ok(None);
         }
         let (mut columns, mut parents, mut bytes) = (Chunk::empty(self.written).columns, Vec::new(), 0);
-        while self.at < self.input.rows && parents.len() < wanted && bytes < NEW_BYTES_MAX {
+        while self.at < self.input.rows && parents.len() < target_rows && bytes < NEW_BYTES_MAX {
             if !self.is_open {
                 self.input.load(self.at, self.used, &mut self.row);
                 self.source.restart(context);

@@ -12,13 +12,13 @@ use super::simple::mapped;
 use crate::columns::Result;
 use crate::columns::pipeline::Stage;
 use crate::expression::Context;
-use crate::operators::{Sides, add_relationships, type_ids};
+use crate::operators::{AdjacencyFilter, add_relationships, type_ids};
 use crate::plan::{Expand, PatternDirection, SlotSet};
 
 struct PairCounter<'a> {
     graph: &'a Graph,
-    first: Sides,
-    second: Sides,
+    first: AdjacencyFilter,
+    second: AdjacencyFilter,
     /// The two relationships of a path must differ.
     are_distinct: bool,
 }
@@ -29,7 +29,7 @@ pub(super) fn build<'a>(
     graph: &'a Graph,
 ) -> Box<dyn Stage<'a> + 'a> {
     let [first, second] =
-        plans.map(|plan| Sides { types: type_ids(&plan.types, graph), direction: plan.direction });
+        plans.map(|plan| AdjacencyFilter { types: type_ids(&plan.types, graph), direction: plan.direction });
     let counter =
         PairCounter { graph, first, second, are_distinct: plans[1].exclude.contains(&plans[0].relationship) };
     let (mut totals, mut used) = (FxHashMap::default(), [Vec::new(), Vec::new()]);
@@ -45,10 +45,10 @@ pub(super) fn build<'a>(
             }
             let (node, mut hits) = (NodeId(id), 1);
             let total = match totals.entry(id) {
-                Entry::Occupied(known) => *known.get(),
+                Entry::Occupied(entry) => *entry.get(),
                 Entry::Vacant(new) => *new.insert(counter.total(node, &mut hits, context)?),
             };
-            let count = total - counter.repeating(node, &used, context)?;
+            let count = total - counter.count_excluded(node, &used, context)?;
             context.statement.hits += hits as u64;
             context.steps(hits)?;
             if count > 0 {
@@ -57,7 +57,7 @@ pub(super) fn build<'a>(
             }
         }
         Ok(chunk.narrow(&rows, needed).map(|mut chunk| {
-            chunk.weigh(counts);
+            chunk.scale_weights(counts);
             chunk
         }))
     })
@@ -71,7 +71,7 @@ impl PairCounter<'_> {
             *hits += entries.len();
             total = entries.iter().try_fold(before, |sum, entry| {
                 context.check_if_ticked()?;
-                Ok(sum + self.continuing(node, entry.relationship(), entry.neighbor()))
+                Ok(sum + self.count_extensions(node, entry.relationship(), entry.neighbor()))
             });
         });
         total
@@ -79,7 +79,7 @@ impl PairCounter<'_> {
 
     /// Returns the number of paths that begin with this relationship.
     #[inline]
-    fn continuing(&self, node: NodeId, relationship: RelationshipId, middle: NodeId) -> u64 {
+    fn count_extensions(&self, node: NodeId, relationship: RelationshipId, middle: NodeId) -> u64 {
         let is_one_way =
             self.first.direction == self.second.direction && self.first.direction != PatternDirection::Both;
         let may_repeat = self.are_distinct && (middle == node || !is_one_way);
@@ -87,7 +87,7 @@ impl PairCounter<'_> {
     }
 
     /// Counts the paths from `node` that use an excluded relationship. The exclusion lists are sorted.
-    fn repeating(
+    fn count_excluded(
         &self,
         node: NodeId,
         [not_first, not_second]: &[Vec<RelationshipId>; 2],
@@ -97,7 +97,7 @@ impl PairCounter<'_> {
         for id in not_first {
             context.check_if_ticked()?;
             let middle = self.graph.relationship(*id).and_then(|ends| self.first.other_end(node, ends));
-            count += middle.map_or(0, |middle| self.continuing(node, *id, middle));
+            count += middle.map_or(0, |middle| self.count_extensions(node, *id, middle));
         }
         for id in not_second {
             context.check_if_ticked()?;

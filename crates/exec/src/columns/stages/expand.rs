@@ -10,9 +10,9 @@ use crate::columns::cell::{Cell, NULL_ID};
 use crate::columns::chunk::Chunk;
 use crate::columns::column::ChunkColumn;
 use crate::columns::pipeline::Stage;
-use crate::columns::steps::Need;
+use crate::columns::steps::Requirements;
 use crate::expression::Context;
-use crate::operators::{Sides, add_relationships, type_ids};
+use crate::operators::{AdjacencyFilter, add_relationships, type_ids};
 use crate::plan::{self, SlotSet};
 
 /// Mark a node's neighbors if at least this many consecutive rows refer to it.
@@ -27,7 +27,7 @@ const CACHED_NODES: u64 = 8_192;
 pub(super) struct ExpandStage<'a> {
     plan: &'a plan::Expand,
     graph: &'a Graph,
-    sides: Sides,
+    sides: AdjacencyFilter,
     needed: SlotSet,
     is_counted: bool,
     input: Chunk<'a>,
@@ -53,7 +53,7 @@ pub(super) struct ExpandStage<'a> {
 struct NeighborFilter {
     words: Vec<u64>,
     /// The node, and whether it is the one in `from`.
-    of: Option<(u64, bool)>,
+    node_key: Option<(u64, bool)>,
 }
 
 impl NeighborFilter {
@@ -64,7 +64,7 @@ impl NeighborFilter {
         ((id / 64) as usize % Self::WORDS, 1 << (id % 64))
     }
 
-    fn fill(&mut self, node: NodeId, sides: &Sides, graph: &Graph) {
+    fn fill(&mut self, node: NodeId, sides: &AdjacencyFilter, graph: &Graph) {
         self.words.clear();
         self.words.resize(Self::WORDS, 0);
         sides.for_each(graph, node, |entries| {
@@ -76,14 +76,14 @@ impl NeighborFilter {
 }
 
 impl<'a> ExpandStage<'a> {
-    pub(super) fn new(plan: &'a plan::Expand, need: Need, graph: &'a Graph) -> Self {
-        let is_unused = !need.slots.has(plan.relationship) && !need.slots.has(plan.to);
+    pub(super) fn new(plan: &'a plan::Expand, required: Requirements, graph: &'a Graph) -> Self {
+        let is_unused = !required.slots.has(plan.relationship) && !required.slots.has(plan.to);
         ExpandStage {
             plan,
             graph,
-            sides: Sides { types: type_ids(&plan.types, graph), direction: plan.direction },
-            needed: need.slots,
-            is_counted: need.takes_weights && is_unused && !plan.into,
+            sides: AdjacencyFilter { types: type_ids(&plan.types, graph), direction: plan.direction },
+            needed: required.slots,
+            is_counted: required.accepts_weights && is_unused && !plan.into,
             input: Chunk::default(),
             from: Vec::new(),
             to: Vec::new(),
@@ -125,7 +125,7 @@ impl<'a> ExpandStage<'a> {
         let Some(mut chunk) = std::mem::take(&mut self.input).narrow(&rows, self.needed) else {
             return Ok(None);
         };
-        chunk.weigh(degrees);
+        chunk.scale_weights(degrees);
         Ok(Some(chunk))
     }
 
@@ -158,22 +158,23 @@ impl<'a> ExpandStage<'a> {
 
     /// Nulls one endpoint in rows whose nodes cannot be adjacent. Operates on runs of rows with the same
     /// `from` or `to` node.
-    fn rule_out(&mut self, of_from: bool, context: &Context<'_>) -> Result<()> {
-        let sides = if of_from { self.sides.clone() } else { self.sides.reversed() };
-        let (shared, others) = if of_from { (&self.from, &mut self.to) } else { (&self.to, &mut self.from) };
+    fn prefilter(&mut self, is_source: bool, context: &Context<'_>) -> Result<()> {
+        let sides = if is_source { self.sides.clone() } else { self.sides.reversed() };
+        let (shared, others) =
+            if is_source { (&self.from, &mut self.to) } else { (&self.to, &mut self.from) };
         let mut begin = 0;
         for run in shared.chunk_by(|a, b| a == b) {
             let (node, others) = (NodeId(run[0]), &mut others[begin..begin + run.len()]);
             context.check_if_ticked()?;
             begin += run.len();
-            if self.marks.of != Some((run[0], of_from)) {
+            if self.marks.node_key != Some((run[0], is_source)) {
                 if run.len() < RUN_ROWS_MIN
                     || sides.entries(self.graph, node) > MARKS_PER_SEARCH * run.len() as u64
                 {
                     continue;
                 }
                 self.marks.fill(node, &sides, self.graph);
-                self.marks.of = Some((run[0], of_from));
+                self.marks.node_key = Some((run[0], is_source));
             }
             for other in others {
                 let (word, bit) = NeighborFilter::position(*other);
@@ -198,7 +199,7 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
         if self.plan.into {
             self.to = input.column(self.plan.to).nodes(input.rows)?;
             let changes = |ids: &[u64]| ids.iter().zip(&ids[1..]).filter(|(a, b)| a != b).count();
-            self.rule_out(changes(&self.from) <= changes(&self.to), context)?;
+            self.prefilter(changes(&self.from) <= changes(&self.to), context)?;
         }
         if self.from.len() >= PREFETCH_ROWS_MIN && !self.plan.into && is_scattered(&self.from) {
             for side in self.plan.direction.sides() {
@@ -209,7 +210,7 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
         Ok(())
     }
 
-    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+    fn next(&mut self, target_rows: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
         if self.is_counted {
             return self.count(context);
         }
@@ -217,7 +218,7 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
             self.found.clear();
             self.parents.clear();
             self.returned = 0;
-            while self.at < self.input.rows && self.found.len() < wanted {
+            while self.at < self.input.rows && self.found.len() < target_rows {
                 if self.from[self.at] != NULL_ID && self.to.get(self.at) != Some(&NULL_ID) {
                     context.check_if_ticked()?;
                     self.follow(self.at);
@@ -227,8 +228,8 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
         }
         let rows = match self.found.len() - self.returned {
             0 => return Ok(None),
-            left if left < 2 * wanted => left,
-            _ => wanted,
+            remaining if remaining < 2 * target_rows => remaining,
+            _ => target_rows,
         };
         let part = self.returned..self.returned + rows;
         self.returned += rows;

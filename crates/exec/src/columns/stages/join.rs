@@ -2,12 +2,12 @@
 
 use samyama_graph::compare::equals;
 
-use super::Built;
+use super::StageResult;
 use crate::columns::cell::{Cell, NONE};
 use crate::columns::chunk::{Chunk, select};
 use crate::columns::keys::KeyTable;
 use crate::columns::pipeline::{Pipeline, Stage};
-use crate::columns::steps::{Need, PlanStep, used_by};
+use crate::columns::steps::{PlanStep, Requirements, used_by};
 use crate::columns::vectorized::VectorizedExpression;
 use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
@@ -16,7 +16,7 @@ use crate::plan::{Expression, Operator, SlotSet};
 struct JoinStage<'a> {
     /// The right side with its keys, until it has been read.
     right: Option<(Pipeline<'a>, Vec<VectorizedExpression<'a>>)>,
-    kept: Chunk<'a>,
+    build_rows: Chunk<'a>,
     keys: KeyTable<'a>,
     /// Hash chains: the first build row of each key, and each row's successor.
     first: Vec<u32>,
@@ -36,18 +36,19 @@ pub(super) fn build<'a>(
     step: &PlanStep<'a>,
     config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
-) -> Built<'a> {
-    let written = SlotSet::of(right_slots) & step.need.slots;
-    let need = Need { slots: written | used_by(right_keys), takes_weights: false, takes_all: true };
-    let pipeline = Pipeline::of(right, step.number_of(1), need, config, context)?;
+) -> StageResult<'a> {
+    let written = SlotSet::new(right_slots) & step.required.slots;
+    let required =
+        Requirements { slots: written | used_by(right_keys), accepts_weights: false, consumes_all: true };
+    let pipeline = Pipeline::build(right, step.number_of(1), required, config, context)?;
     Ok(Box::new(JoinStage {
         right: Some((pipeline, VectorizedExpression::compile_all(right_keys, config, context)?)),
-        kept: Chunk::empty(written),
+        build_rows: Chunk::empty(written),
         keys: KeyTable::default(),
         first: Vec::new(),
         after: Vec::new(),
         left_keys: VectorizedExpression::compile_all(left_keys, config, context)?,
-        passed: step.need.slots - written,
+        passed: step.required.slots - written,
         input: Chunk::default(),
         matches: Vec::new(),
         at: 0,
@@ -74,7 +75,7 @@ impl<'a> JoinStage<'a> {
             let rows = select(chunk.rows, |row| keys.iter().all(|key| equals_itself(key.cell(row))));
             let inserted = self.keys.insert(&Vec::from_iter(&keys), chunk.rows)?;
             numbers.extend(rows.iter().map(|row| inserted.numbers[*row as usize]));
-            self.kept.append(&chunk, &rows);
+            self.build_rows.append(&chunk, &rows);
             context.memory.track()?;
         }
         (self.first, self.after) = (vec![NONE; self.keys.len()], vec![NONE; numbers.len()]);
@@ -96,20 +97,20 @@ impl<'a> Stage<'a> for JoinStage<'a> {
         Ok(())
     }
 
-    fn next(&mut self, wanted: usize, _: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
-        let (mut lefts, mut rights) = (Vec::new(), Vec::new());
-        while lefts.len() < wanted
+    fn next(&mut self, target_rows: usize, _: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+        let (mut left_rows, mut right_rows) = (Vec::new(), Vec::new());
+        while left_rows.len() < target_rows
             && let Some(right) = self.matches.get_mut(self.at)
         {
             if *right == NONE {
                 self.at += 1;
             } else {
-                lefts.push(self.at as u32);
-                rights.push(std::mem::replace(right, self.after[*right as usize]));
+                left_rows.push(self.at as u32);
+                right_rows.push(std::mem::replace(right, self.after[*right as usize]));
             }
         }
-        let mut chunk = self.input.repeat(&lefts, self.passed);
-        chunk.columns.extend(self.kept.pick(&rights, SlotSet::ALL).columns);
+        let mut chunk = self.input.repeat(&left_rows, self.passed);
+        chunk.columns.extend(self.build_rows.pick(&right_rows, SlotSet::ALL).columns);
         Ok((chunk.rows > 0).then_some(chunk))
     }
 }

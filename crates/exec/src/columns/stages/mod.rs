@@ -13,22 +13,22 @@ mod unwind;
 pub(super) use self::simple::count;
 
 use super::pipeline::Stage;
-use super::steps::{PlanStep, StepRole, runs_for_chunks};
+use super::steps::{PlanStep, StepRole, is_vectorizable};
 use super::{Result, RuntimeConfig, sinks};
 use crate::expression::Context;
 use crate::expression::functions::{Function, lookup};
 use crate::plan::{Expression, Operator};
 
-pub(super) type Built<'a> = Result<Box<dyn Stage<'a> + 'a>>;
+pub(super) type StageResult<'a> = Result<Box<dyn Stage<'a> + 'a>>;
 
 /// Builds the stage for a step. Operators without a vectorized implementation run row by row.
 pub(super) fn build<'a>(
     step: &PlanStep<'a>,
     config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
-) -> Built<'a> {
+) -> StageResult<'a> {
     use Operator as O;
-    let needed = step.need.slots;
+    let needed = step.required.slots;
     match step.operator {
         // This runtime is read-only, so Eager is a no-op.
         O::Argument(_) | O::Eager(_) => Ok(simple::argument()),
@@ -45,10 +45,10 @@ pub(super) fn build<'a>(
         O::RelationshipScan(o) => {
             Ok(scan::relationships(o, scan::id_range(o.ids.as_ref(), context)?, needed, config.graph))
         }
-        O::Expand(o) if let Some(first) = step.counted_with => {
+        O::Expand(o) if let Some(first) = step.fused_expand => {
             Ok(count_pairs::build([first, o], needed, config.graph))
         }
-        O::Expand(o) => Ok(Box::new(expand::ExpandStage::new(o, step.need, config.graph))),
+        O::Expand(o) => Ok(Box::new(expand::ExpandStage::new(o, step.required, config.graph))),
         O::Filter(_) => simple::filter(step, config, context),
         O::Projection(o) => simple::projection(o, needed, config, context),
         O::Unwind(o) if !is_range(&o.list) => unwind::build(o, needed, config, context),
@@ -61,8 +61,8 @@ pub(super) fn build<'a>(
         O::Aggregation(o) => sinks::stage::<sinks::Grouping>(step, &o.input, config, context),
         O::Sort(o) => sinks::stage::<sinks::Sorting>(step, &o.input, config, context),
         O::Union(o) => union::build(o, step, config, context),
-        O::Apply(o) if runs_for_chunks(&o.right) => apply::build(&o.right, None, step, config, context),
-        O::OptionalApply(o) if runs_for_chunks(&o.right) => {
+        O::Apply(o) if is_vectorizable(&o.right) => apply::build(&o.right, None, step, config, context),
+        O::OptionalApply(o) if is_vectorizable(&o.right) => {
             apply::build(&o.right, Some(&o.slots), step, config, context)
         }
         O::HashJoin(o) => {

@@ -28,9 +28,9 @@ impl<'a, F: FnMut(ScanPosition, usize) -> (Chunk<'a>, Option<ScanPosition>)> Sta
         Ok(())
     }
 
-    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+    fn next(&mut self, target_rows: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
         while self.at < self.input.rows {
-            let (found, next) = (self.read)(self.position, wanted);
+            let (found, next) = (self.read)(self.position, target_rows);
             let mut chunk = self.input.repeat(&vec![self.at as u32; found.rows], self.needed);
             self.at += usize::from(next.is_none());
             self.position = next.unwrap_or_default();
@@ -53,7 +53,7 @@ fn scan<'a>(
 }
 
 pub(super) fn id_range(ids: Option<&plan::IdBounds>, context: &mut Context<'_>) -> Result<IdRange> {
-    OperatorBuilder::within(context, None, |builder| builder.id_bounds(ids))?.range(&mut [], context)
+    OperatorBuilder::with_context(context, None, |builder| builder.id_bounds(ids))?.range(&mut [], context)
 }
 
 pub(super) fn nodes<'a>(
@@ -64,14 +64,16 @@ pub(super) fn nodes<'a>(
     graph: &'a Graph,
 ) -> Box<dyn Stage<'a> + 'a> {
     let (label, mut ids) = (label.map(|name| graph.label(name)), Vec::new());
-    scan(needed, move |(_, from), wanted| {
+    scan(needed, move |(_, from), target_rows| {
         ids.clear();
         let from = NodeId(from.max(range.first));
         let next = match label {
-            None => graph.nodes_from(from, wanted, &mut ids),
-            Some(label) => label.and_then(|label| graph.nodes_with_label_from(label, from, wanted, &mut ids)),
+            None => graph.nodes_from(from, target_rows, &mut ids),
+            Some(label) => {
+                label.and_then(|label| graph.nodes_with_label_from(label, from, target_rows, &mut ids))
+            }
         };
-        let next = range.cut(&mut ids, next, |id| id.0);
+        let next = range.clip(&mut ids, next, |id| id.0);
         let mut found = Chunk::new(ids.len());
         found.set(slot, ChunkColumn::Nodes(ids.iter().map(|id| id.0).collect()));
         (found, next.map(|id| (0, id.0)))
@@ -85,19 +87,19 @@ pub(super) fn relationships<'a>(
     graph: &'a Graph,
 ) -> Box<dyn Stage<'a> + 'a> {
     let (types, mut ids) = (type_ids(&plan.types, graph), Vec::new());
-    scan(needed, move |(position, from), wanted| {
+    scan(needed, move |(position, from), target_rows| {
         let Some(type_id) = types.get(position) else { return (Chunk::default(), None) };
         ids.clear();
         let next =
-            graph.relationships_from(*type_id, RelationshipId(from.max(range.first)), wanted, &mut ids);
-        let next = range.cut(&mut ids, next, |id| id.0);
-        let [mut own, mut firsts, mut seconds] = [(); 3].map(|()| Vec::with_capacity(ids.len()));
+            graph.relationships_from(*type_id, RelationshipId(from.max(range.first)), target_rows, &mut ids);
+        let next = range.clip(&mut ids, next, |id| id.0);
+        let [mut relationship_ids, mut starts, mut targets] = [(); 3].map(|()| Vec::with_capacity(ids.len()));
         for id in &ids {
             let Some(ends) = graph.relationship(*id) else { continue };
             let mut add = |first: NodeId, second: NodeId| {
-                own.push(id.0);
-                firsts.push(first.0);
-                seconds.push(second.0);
+                relationship_ids.push(id.0);
+                starts.push(first.0);
+                targets.push(second.0);
             };
             match plan.direction {
                 PatternDirection::In => add(ends.end, ends.start),
@@ -108,10 +110,10 @@ pub(super) fn relationships<'a>(
                 _ => add(ends.start, ends.end),
             }
         }
-        let mut found = Chunk::new(own.len());
-        found.set(plan.relationship, ChunkColumn::Relationships(own));
-        found.set(plan.start, ChunkColumn::Nodes(firsts));
-        found.set(plan.end, ChunkColumn::Nodes(seconds));
-        (found.only(needed), Some(next.map_or((position + 1, 0), |id| (position, id.0))))
+        let mut found = Chunk::new(relationship_ids.len());
+        found.set(plan.relationship, ChunkColumn::Relationships(relationship_ids));
+        found.set(plan.start, ChunkColumn::Nodes(starts));
+        found.set(plan.end, ChunkColumn::Nodes(targets));
+        (found.project(needed), Some(next.map_or((position + 1, 0), |id| (position, id.0))))
     })
 }

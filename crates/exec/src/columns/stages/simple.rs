@@ -2,11 +2,11 @@
 
 use samyama_graph::Value;
 
-use super::Built;
+use super::StageResult;
 use crate::columns::chunk::{Chunk, positions, select};
 use crate::columns::keys::KeyTable;
 use crate::columns::pipeline::Stage;
-use crate::columns::steps::{PlanStep, computed};
+use crate::columns::steps::{PlanStep, needed_items};
 use crate::columns::vectorized::VectorizedExpression;
 use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
@@ -14,12 +14,12 @@ use crate::operators::{OperatorBuilder, row_count};
 use crate::plan::{self, SlotSet};
 
 /// A stage that applies a function to each chunk.
-struct Mapped<'a, F> {
+struct MapStage<'a, F> {
     function: F,
     output: Option<Chunk<'a>>,
 }
 
-impl<'a, F> Stage<'a> for Mapped<'a, F>
+impl<'a, F> Stage<'a> for MapStage<'a, F>
 where
     F: FnMut(Chunk<'a>, &mut Context<'a>) -> Result<Option<Chunk<'a>>>,
 {
@@ -36,7 +36,7 @@ where
 pub(super) fn mapped<'a>(
     function: impl FnMut(Chunk<'a>, &mut Context<'a>) -> Result<Option<Chunk<'a>>> + 'a,
 ) -> Box<dyn Stage<'a> + 'a> {
-    Box::new(Mapped { function, output: None })
+    Box::new(MapStage { function, output: None })
 }
 
 pub(super) fn argument<'a>() -> Box<dyn Stage<'a> + 'a> {
@@ -48,8 +48,8 @@ pub(super) fn filter<'a>(
     step: &PlanStep<'a>,
     config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
-) -> Built<'a> {
-    let (mut conditions, mut needed) = (Vec::new(), step.need.slots);
+) -> StageResult<'a> {
+    let (mut conditions, mut needed) = (Vec::new(), step.required.slots);
     for condition in step.conditions.iter().rev() {
         conditions.push((VectorizedExpression::compile(condition, config, context)?, needed));
         needed |= condition.slots_used();
@@ -70,14 +70,14 @@ pub(super) fn projection<'a>(
     needed: SlotSet,
     config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
-) -> Built<'a> {
-    let (slots, expressions): (Vec<_>, Vec<_>) = computed(plan, needed).unzip();
+) -> StageResult<'a> {
+    let (slots, expressions): (Vec<_>, Vec<_>) = needed_items(plan, needed).unzip();
     let mut compiled_arguments = VectorizedExpression::compile_all(expressions, config, context)?;
     Ok(mapped(move |mut chunk, context| {
         // All expressions must see the input, so the slots are written afterwards.
         let columns = VectorizedExpression::evaluate_all(&mut compiled_arguments, &chunk, context)?;
         slots.iter().zip(columns).for_each(|(slot, column)| chunk.set(*slot, column));
-        Ok(Some(chunk.only(needed)))
+        Ok(Some(chunk.project(needed)))
     }))
 }
 
@@ -100,23 +100,27 @@ pub(in crate::columns) fn count(
     config: RuntimeConfig<'_>,
     context: &mut Context<'_>,
 ) -> Result<usize> {
-    let expression = OperatorBuilder::within(context, None, |builder| builder.compile(expression))?;
+    let expression = OperatorBuilder::with_context(context, None, |builder| builder.compile(expression))?;
     let count = row_count(&expression, clause, &mut vec![Value::Null; config.slots], context)?;
     Ok(usize::try_from(count).unwrap_or(usize::MAX))
 }
 
-pub(super) fn skip<'a>(plan: &plan::Skip, config: RuntimeConfig<'a>, context: &mut Context<'a>) -> Built<'a> {
-    let mut left = count(&plan.count, "SKIP", config, context)?;
+pub(super) fn skip<'a>(
+    plan: &plan::Skip,
+    config: RuntimeConfig<'a>,
+    context: &mut Context<'a>,
+) -> StageResult<'a> {
+    let mut remaining = count(&plan.count, "SKIP", config, context)?;
     Ok(mapped(move |chunk, _| {
-        let skipped = left.min(chunk.rows);
-        left -= skipped;
+        let skipped = remaining.min(chunk.rows);
+        remaining -= skipped;
         let rest = positions(skipped..chunk.rows);
         Ok(chunk.narrow(&rest, SlotSet::ALL))
     }))
 }
 
 struct LimitStage<'a> {
-    left: usize,
+    remaining: usize,
     output: Option<Chunk<'a>>,
 }
 
@@ -124,14 +128,14 @@ pub(super) fn limit<'a>(
     plan: &plan::Limit,
     config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
-) -> Built<'a> {
-    Ok(Box::new(LimitStage { left: count(&plan.count, "LIMIT", config, context)?, output: None }))
+) -> StageResult<'a> {
+    Ok(Box::new(LimitStage { remaining: count(&plan.count, "LIMIT", config, context)?, output: None }))
 }
 
 impl<'a> Stage<'a> for LimitStage<'a> {
     fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
-        let rows = self.left.min(input.rows);
-        self.left -= rows;
+        let rows = self.remaining.min(input.rows);
+        self.remaining -= rows;
         self.output = input.narrow(&positions(0..rows), SlotSet::ALL);
         Ok(())
     }
@@ -141,6 +145,6 @@ impl<'a> Stage<'a> for LimitStage<'a> {
     }
 
     fn input_rows_max(&self) -> usize {
-        self.left
+        self.remaining
     }
 }

@@ -1,9 +1,9 @@
 //! Concatenates the output of several pipelines.
 
-use super::Built;
+use super::StageResult;
 use crate::columns::chunk::Chunk;
 use crate::columns::pipeline::{Pipeline, Stage};
-use crate::columns::steps::{Need, PlanStep};
+use crate::columns::steps::{PlanStep, Requirements};
 use crate::columns::{Result, RuntimeConfig};
 use crate::expression::Context;
 use crate::plan::{self, SlotSet};
@@ -18,11 +18,11 @@ pub(super) fn build<'a>(
     step: &PlanStep<'a>,
     config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
-) -> Built<'a> {
+) -> StageResult<'a> {
     let mut inputs = Vec::new();
     for (at, (input, mapping)) in plan.inputs.iter().zip(&plan.mappings).enumerate() {
-        let need = Need { slots: SlotSet::of(mapping), ..step.need };
-        inputs.push(Pipeline::of(input, step.number_of(at), need, config, context)?);
+        let required = Requirements { slots: SlotSet::new(mapping), ..step.required };
+        inputs.push(Pipeline::build(input, step.number_of(at), required, config, context)?);
     }
     Ok(Box::new(UnionStage { plan, inputs }))
 }
@@ -33,9 +33,9 @@ impl<'a> Stage<'a> for UnionStage<'a> {
         Ok(())
     }
 
-    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+    fn next(&mut self, target_rows: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
         for (input, mapping) in self.inputs.iter_mut().zip(&self.plan.mappings) {
-            if let Some(chunk) = input.next(wanted, context)? {
+            if let Some(chunk) = input.next(target_rows, context)? {
                 let columns = mapping.iter().map(|slot| chunk.column(*slot).clone());
                 let columns = self.plan.slots.iter().copied().zip(columns).collect();
                 return Ok(Some(Chunk { columns, ..chunk }));

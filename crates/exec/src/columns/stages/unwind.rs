@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 
 use samyama_graph::Value;
 
-use super::Built;
+use super::StageResult;
 use crate::columns::chunk::{Chunk, positions};
 use crate::columns::column::{ChunkColumn, NEW_BYTES_MAX, new_bytes};
 use crate::columns::pipeline::Stage;
 use crate::columns::vectorized::VectorizedExpression;
 use crate::columns::{Result, RuntimeConfig};
-use crate::expression::functions::SplitPieces;
+use crate::expression::functions::SplitIter;
 use crate::expression::{Context, Elements};
 use crate::plan::{self, Expression, SlotSet};
 use crate::{ExecError, Parameters};
@@ -36,7 +36,7 @@ pub(super) fn build<'a>(
     needed: SlotSet,
     config: RuntimeConfig<'a>,
     context: &mut Context<'a>,
-) -> Built<'a> {
+) -> StageResult<'a> {
     let (source, delimiter) = match as_split(&plan.list, context.parameters) {
         Some((text, delimiter)) => (text, Some(delimiter)),
         None => (&plan.list, None),
@@ -50,7 +50,7 @@ pub(super) fn build<'a>(
 fn as_split<'a>(list: &'a Expression, parameters: &Parameters) -> Option<(&'a Expression, u8)> {
     let Expression::Function { name, arguments } = list else { return None };
     let ("split", [text, delimiter]) = (&**name, &arguments[..]) else { return None };
-    let Value::String(delimiter) = delimiter.given(parameters)? else { return None };
+    let Value::String(delimiter) = delimiter.constant_value(parameters)? else { return None };
     let [byte] = delimiter.as_bytes() else { return None };
     Some((text, *byte))
 }
@@ -64,11 +64,11 @@ impl<'a> UnwindStage<'a> {
         for (row, value) in rows.into_iter().zip(values) {
             let elements = match (value, self.delimiter) {
                 (Value::Null, _) => None,
-                (list, None) => Elements::of(list),
+                (list, None) => Elements::from_value(list),
                 (Value::String(text), Some(delimiter)) => {
-                    Some(Elements::Parts(SplitPieces::new(text, delimiter)))
+                    Some(Elements::Parts(SplitIter::new(text, delimiter)))
                 }
-                // The row runtime then runs the plan again, and the client gets its error.
+                // This falls back to the row runtime, which reports the error.
                 (_, Some(_)) => {
                     return Err(ExecError::type_error("InvalidArgumentType", "split() takes a String"));
                 }
@@ -86,9 +86,9 @@ impl<'a> Stage<'a> for UnwindStage<'a> {
         Ok(())
     }
 
-    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+    fn next(&mut self, target_rows: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
         let (mut column, mut parents, mut bytes) = (ChunkColumn::default(), Vec::new(), 0);
-        while parents.len() < wanted && bytes < NEW_BYTES_MAX {
+        while parents.len() < target_rows && bytes < NEW_BYTES_MAX {
             let Some((row, elements)) = self.lists.front_mut() else {
                 if self.at == self.input.rows {
                     break;
@@ -112,6 +112,6 @@ impl<'a> Stage<'a> for UnwindStage<'a> {
         context.memory.check()?;
         let mut chunk = self.input.repeat(&parents, self.needed);
         chunk.set(self.slot, column);
-        Ok(Some(chunk.only(self.needed)))
+        Ok(Some(chunk.project(self.needed)))
     }
 }

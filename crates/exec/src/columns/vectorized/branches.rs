@@ -6,39 +6,39 @@ use crate::columns::chunk::{Chunk, positions, select};
 use crate::columns::column::{ChunkColumn, NULLS, pick};
 use crate::expression::Context;
 
-/// Evaluates AND (`decisive` is false) or OR (`decisive` is true).
+/// Evaluates AND (`short_circuit` is false) or OR (`short_circuit` is true).
 pub(super) fn connective<'a>(
     operands: &mut [VectorizedExpression<'a>],
-    decisive: bool,
+    short_circuit: bool,
     chunk: &Chunk<'a>,
     context: &mut Context<'a>,
 ) -> Result<ChunkColumn<'a>> {
-    let mut result = vec![Some(!decisive); chunk.rows];
+    let mut result = vec![Some(!short_circuit); chunk.rows];
     for operand in operands {
-        let open = select(chunk.rows, |row| result[row] != Some(decisive));
+        let open = select(chunk.rows, |row| result[row] != Some(short_circuit));
         if open.is_empty() {
             break;
         }
         let column = operand.evaluate_for(chunk, &open, context)?;
         for (row, truth) in open.iter().zip(column.booleans(open.len())?.iter()) {
-            let own = &mut result[*row as usize];
-            *own = if *truth == Some(!decisive) { *own } else { *truth };
+            let current = &mut result[*row as usize];
+            *current = if *truth == Some(!short_circuit) { *current } else { *truth };
         }
     }
     Ok(ChunkColumn::Booleans(result))
 }
 
 /// A column assembled from several branches.
-struct Pieces<'a> {
+struct Branches<'a> {
     columns: Vec<ChunkColumn<'a>>,
     /// The column and the position in it, for each row.
     positions: Vec<(u32, u32)>,
 }
 
-impl<'a> Pieces<'a> {
+impl<'a> Branches<'a> {
     /// All rows start as null.
     fn new(rows: usize) -> Self {
-        Pieces { columns: vec![NULLS.clone()], positions: vec![(0, 0); rows] }
+        Branches { columns: vec![NULLS.clone()], positions: vec![(0, 0); rows] }
     }
 
     fn set(&mut self, rows: &[u32], column: ChunkColumn<'a>) {
@@ -49,11 +49,11 @@ impl<'a> Pieces<'a> {
     }
 
     fn finish(self) -> ChunkColumn<'a> {
-        let mut whole = ChunkColumn::default();
+        let mut merged = ChunkColumn::default();
         for (column, at) in self.positions {
-            whole.push_from(&self.columns[column as usize], at as usize);
+            merged.push_from(&self.columns[column as usize], at as usize);
         }
-        whole
+        merged
     }
 }
 
@@ -63,20 +63,20 @@ pub(super) fn case<'a>(
     chunk: &Chunk<'a>,
     context: &mut Context<'a>,
 ) -> Result<ChunkColumn<'a>> {
-    let (mut pieces, mut open) = (Pieces::new(chunk.rows), positions(0..chunk.rows));
+    let (mut output, mut open) = (Branches::new(chunk.rows), positions(0..chunk.rows));
     for (branch, result) in results.iter_mut().enumerate() {
-        let mut taken = std::mem::take(&mut open);
-        if let Some(condition) = conditions.get_mut(branch).filter(|_| !taken.is_empty()) {
-            let column = condition.evaluate_for(chunk, &taken, context)?;
-            let booleans = column.booleans(taken.len())?;
-            open = pick(&taken, &select(taken.len(), |at| booleans[at] != Some(true)));
-            taken = pick(&taken, &select(taken.len(), |at| booleans[at] == Some(true)));
+        let mut matched = std::mem::take(&mut open);
+        if let Some(condition) = conditions.get_mut(branch).filter(|_| !matched.is_empty()) {
+            let column = condition.evaluate_for(chunk, &matched, context)?;
+            let booleans = column.booleans(matched.len())?;
+            open = pick(&matched, &select(matched.len(), |at| booleans[at] != Some(true)));
+            matched = pick(&matched, &select(matched.len(), |at| booleans[at] == Some(true)));
         }
-        if !taken.is_empty() {
-            pieces.set(&taken, result.evaluate_for(chunk, &taken, context)?);
+        if !matched.is_empty() {
+            output.set(&matched, result.evaluate_for(chunk, &matched, context)?);
         }
     }
-    Ok(pieces.finish())
+    Ok(output.finish())
 }
 
 pub(super) fn coalesce<'a>(
@@ -84,15 +84,15 @@ pub(super) fn coalesce<'a>(
     chunk: &Chunk<'a>,
     context: &mut Context<'a>,
 ) -> Result<ChunkColumn<'a>> {
-    let (mut pieces, mut open) = (Pieces::new(chunk.rows), positions(0..chunk.rows));
+    let (mut output, mut open) = (Branches::new(chunk.rows), positions(0..chunk.rows));
     for argument in arguments {
         let column = argument.evaluate_for(chunk, &open, context)?;
         let nulls = pick(&open, &select(open.len(), |at| column.cell(at).is_null()));
-        pieces.set(&open, column);
+        output.set(&open, column);
         open = nulls;
         if open.is_empty() {
             break;
         }
     }
-    Ok(pieces.finish())
+    Ok(output.finish())
 }

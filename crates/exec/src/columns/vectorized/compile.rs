@@ -2,7 +2,7 @@
 
 use super::{ByRow, ExpressionKind, VectorizedExpression};
 use crate::columns::pipeline::Pipeline;
-use crate::columns::steps::{Need, runs_for_chunks};
+use crate::columns::steps::{Requirements, is_vectorizable};
 use crate::columns::{Result, RuntimeConfig};
 use crate::expression::{Context, functions};
 use crate::operators::OperatorBuilder;
@@ -32,7 +32,7 @@ impl<'a> VectorizedExpression<'a> {
     pub(in crate::columns) fn slot(slot: u32, config: RuntimeConfig<'a>) -> Self {
         VectorizedExpression {
             kind: ExpressionKind::Slot(slot),
-            used: SlotSet::of([&slot]),
+            used: SlotSet::new([&slot]),
             graph: config.graph,
         }
     }
@@ -44,7 +44,7 @@ fn kind<'a>(
     context: &mut Context<'a>,
 ) -> Result<ExpressionKind<'a>> {
     use Expression as E;
-    if let Some(value) = expression.given(context.parameters) {
+    if let Some(value) = expression.constant_value(context.parameters) {
         return Ok(ExpressionKind::Constant(value.clone()));
     }
     let mut part = |inner| VectorizedExpression::compile(inner, config, context).map(Box::new);
@@ -91,9 +91,13 @@ fn kind<'a>(
         {
             ExpressionKind::Function(function, VectorizedExpression::compile_all(arguments, config, context)?)
         }
-        E::Subplan { kind, input, .. } if is_counted_for_chunks(*kind, input) => {
-            let need = Need { slots: SlotSet::NONE, takes_weights: true, takes_all: true };
-            ExpressionKind::Subplan(*kind, expression, Pipeline::of(input, None, need, config, context)?)
+        E::Subplan { kind, input, .. } if is_vectorized_subplan(*kind, input) => {
+            let required = Requirements { slots: SlotSet::NONE, accepts_weights: true, consumes_all: true };
+            ExpressionKind::Subplan(
+                *kind,
+                expression,
+                Pipeline::build(input, None, required, config, context)?,
+            )
         }
         E::Once { value, .. } => ExpressionKind::Once(by_row(value, config, context)?, None),
         _ => ExpressionKind::ByRow(by_row(expression, config, context)?),
@@ -105,29 +109,29 @@ pub(super) fn by_row(
     config: RuntimeConfig<'_>,
     context: &mut Context<'_>,
 ) -> Result<ByRow> {
-    let expression = OperatorBuilder::within(context, None, |builder| builder.compile(expression))?;
+    let expression = OperatorBuilder::with_context(context, None, |builder| builder.compile(expression))?;
     Ok(ByRow { expression, slots: config.slots, row: Vec::new() })
 }
 
-/// A pipeline finds all rows of a subplan, although EXISTS needs only the first. So EXISTS uses one only if it
-/// follows a single relationship to new nodes, and tests only their labels and their relationships to known nodes.
-fn is_counted_for_chunks(kind: SubplanKind, input: &Operator) -> bool {
+/// A pipeline computes all rows of a subplan, while EXISTS needs only the first. EXISTS is therefore
+/// vectorized only for a single hop followed by label tests and expansions into bound nodes.
+fn is_vectorized_subplan(kind: SubplanKind, input: &Operator) -> bool {
     match kind {
-        SubplanKind::Count => runs_for_chunks(input),
-        SubplanKind::Exists => is_near(input, true),
+        SubplanKind::Count => is_vectorizable(input),
+        SubplanKind::Exists => is_single_hop(input, true),
         SubplanKind::Collect => false,
     }
 }
 
-fn is_near(operator: &Operator, may_expand: bool) -> bool {
+fn is_single_hop(operator: &Operator, may_expand: bool) -> bool {
     match operator {
         Operator::Argument(_) => true,
         Operator::Filter(o) => {
             let is_label = matches!(o.predicate, Expression::HasLabels { .. });
-            !o.predicate.has_subplan() && is_near(&o.input, may_expand && is_label)
+            !o.predicate.has_subplan() && is_single_hop(&o.input, may_expand && is_label)
         }
-        Operator::Expand(o) if o.into => is_near(&o.input, may_expand),
-        Operator::Expand(o) => may_expand && is_near(&o.input, false),
+        Operator::Expand(o) if o.into => is_single_hop(&o.input, may_expand),
+        Operator::Expand(o) => may_expand && is_single_hop(&o.input, false),
         _ => false,
     }
 }

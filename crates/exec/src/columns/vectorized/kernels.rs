@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use memchr::memmem::Finder;
 use samyama_graph::{PropertyReader, Value, ValueRef};
 
-use super::for_rows;
+use super::map_rows;
 use crate::columns::Result;
 use crate::columns::cell::Cell;
 use crate::columns::column::ChunkColumn;
@@ -49,7 +49,7 @@ fn compare(
     rows: usize,
 ) -> Vec<Option<bool>> {
     use ComparisonOperator as C;
-    // The three bits say whether the operator holds if `a` is greater, equal and less.
+    // A truth table with one bit each for greater, equal and less.
     let bits: u8 = match operator {
         C::Less => 0b001,
         C::Equal => 0b010,
@@ -58,28 +58,30 @@ fn compare(
         C::NotEqual => 0b101,
         C::GreaterOrEqual => 0b110,
     };
-    let holds = |ordering: Ordering| Some(bits >> (ordering as i8 + 1) & 1 == 1);
+    let predicate = |ordering: Ordering| Some(bits >> (ordering as i8 + 1) & 1 == 1);
     let is_equality = matches!(operator, C::Equal | C::NotEqual);
-    let of_cells = |a: Cell<'_>, b: Cell<'_>| match (a, b) {
+    let compare_cells = |a: Cell<'_>, b: Cell<'_>| match (a, b) {
         (Cell::Null, _) | (_, Cell::Null) => None,
-        (Cell::Integer(x), Cell::Integer(y)) => holds(x.cmp(&y)),
-        (Cell::Float(x), Cell::Float(y)) if let Some(ordering) = x.partial_cmp(&y) => holds(ordering),
-        (Cell::Node(x), Cell::Node(y)) | (Cell::Relationship(x), Cell::Relationship(y)) => holds(x.cmp(&y)),
+        (Cell::Integer(x), Cell::Integer(y)) => predicate(x.cmp(&y)),
+        (Cell::Float(x), Cell::Float(y)) if let Some(ordering) = x.partial_cmp(&y) => predicate(ordering),
+        (Cell::Node(x), Cell::Node(y)) | (Cell::Relationship(x), Cell::Relationship(y)) => {
+            predicate(x.cmp(&y))
+        }
         (Cell::String(x), Cell::String(y)) if is_equality => Some((x == y) == (operator == C::Equal)),
-        (Cell::String(x), Cell::String(y)) => holds(x.cmp(y)),
+        (Cell::String(x), Cell::String(y)) => predicate(x.cmp(y)),
         _ => compare_values(operator, &a.as_value(), &b.as_value()),
     };
     match (a, b) {
-        (ChunkColumn::Integers(xs), ChunkColumn::Same(Value::Integer(y))) => {
-            xs.iter().map(|x| holds(x.cmp(y))).collect()
+        (ChunkColumn::Integers(xs), ChunkColumn::Constant(Value::Integer(y))) => {
+            xs.iter().map(|x| predicate(x.cmp(y))).collect()
         }
-        (ChunkColumn::Same(Value::Integer(x)), ChunkColumn::Integers(ys)) => {
-            ys.iter().map(|y| holds(x.cmp(y))).collect()
+        (ChunkColumn::Constant(Value::Integer(x)), ChunkColumn::Integers(ys)) => {
+            ys.iter().map(|y| predicate(x.cmp(y))).collect()
         }
         (ChunkColumn::Integers(xs), ChunkColumn::Integers(ys)) => {
-            xs.iter().zip(ys).map(|(x, y)| holds(x.cmp(y))).collect()
+            xs.iter().zip(ys).map(|(x, y)| predicate(x.cmp(y))).collect()
         }
-        _ => (0..rows).map(|row| of_cells(a.cell(row), b.cell(row))).collect(),
+        _ => (0..rows).map(|row| compare_cells(a.cell(row), b.cell(row))).collect(),
     }
 }
 
@@ -94,19 +96,19 @@ pub(super) fn binary<'a>(
     if matches!(operator, B::StartsWith | B::EndsWith | B::Contains | B::In) {
         a.check_short()?;
     }
-    let quick = match (operator, b) {
-        (B::StartsWith, ChunkColumn::Same(Value::String(part))) => {
+    let fast_path = match (operator, b) {
+        (B::StartsWith, ChunkColumn::Constant(Value::String(part))) => {
             Some(test_strings(a, rows, |text| text.starts_with(&**part)))
         }
-        (B::EndsWith, ChunkColumn::Same(Value::String(part))) => {
+        (B::EndsWith, ChunkColumn::Constant(Value::String(part))) => {
             Some(test_strings(a, rows, |text| text.ends_with(&**part)))
         }
-        (B::Contains, ChunkColumn::Same(Value::String(part))) => {
+        (B::Contains, ChunkColumn::Constant(Value::String(part))) => {
             b.check_short()?;
             let finder = Finder::new(part.as_bytes());
             Some(test_strings(a, rows, |text| finder.find(text.as_bytes()).is_some()))
         }
-        (B::Regex, ChunkColumn::Same(Value::String(pattern))) => {
+        (B::Regex, ChunkColumn::Constant(Value::String(pattern))) => {
             let test = |row| match a.cell(row) {
                 Cell::String(text) => context.matches_regex(text, pattern).map(Some),
                 _ => Ok(None),
@@ -130,9 +132,9 @@ pub(super) fn binary<'a>(
         (B::Mod, _) => arithmetic(operator, a, b, rows, i64::checked_rem),
         _ => None,
     };
-    match quick {
+    match fast_path {
         Some(column) => Ok(column),
-        None => for_rows(rows, context, |row, context| {
+        None => map_rows(rows, context, |row, context| {
             apply_binary(operator, a.value(row), b.value(row), context)
         }),
     }
@@ -151,8 +153,12 @@ fn is_in_short(value: Cell<'_>, list: Cell<'_>) -> Option<bool> {
     })
 }
 
-fn test_strings<'a>(column: &ChunkColumn<'_>, rows: usize, holds: impl Fn(&str) -> bool) -> ChunkColumn<'a> {
-    let test = |row| if let Cell::String(text) = column.cell(row) { Some(holds(text)) } else { None };
+fn test_strings<'a>(
+    column: &ChunkColumn<'_>,
+    rows: usize,
+    predicate: impl Fn(&str) -> bool,
+) -> ChunkColumn<'a> {
+    let test = |row| if let Cell::String(text) = column.cell(row) { Some(predicate(text)) } else { None };
     ChunkColumn::Booleans((0..rows).map(test).collect())
 }
 
@@ -162,10 +168,10 @@ fn arithmetic<'a>(
     a: &ChunkColumn<'_>,
     b: &ChunkColumn<'_>,
     rows: usize,
-    of_integers: impl Fn(i64, i64) -> Option<i64>,
+    integer_op: impl Fn(i64, i64) -> Option<i64>,
 ) -> Option<ChunkColumn<'a>> {
     let integer = |row| match (a.cell(row), b.cell(row)) {
-        (Cell::Integer(x), Cell::Integer(y)) => of_integers(x, y),
+        (Cell::Integer(x), Cell::Integer(y)) => integer_op(x, y),
         _ => None,
     };
     let float = |row| match (a.cell(row), b.cell(row)) {

@@ -100,7 +100,7 @@ impl ByRow {
 /// # Errors
 /// The values are too large to hold in memory together.
 #[inline]
-fn for_rows<'a>(
+fn map_rows<'a>(
     rows: usize,
     context: &mut Context<'a>,
     mut compute: impl FnMut(usize, &mut Context<'a>) -> Result<Value>,
@@ -129,10 +129,10 @@ impl<'a> VectorizedExpression<'a> {
             return Ok(Cow::Borrowed(chunk.column(slot)));
         }
         if chunk.rows > 1
-            && chunk.columns_of(self.used).all(|(_, column)| matches!(column, ChunkColumn::Same(_)))
+            && chunk.columns_of(self.used).all(|(_, column)| matches!(column, ChunkColumn::Constant(_)))
         {
             let first = self.compute(&chunk.pick(&[0], self.used), context)?;
-            return Ok(Cow::Owned(ChunkColumn::Same(first.value(0))));
+            return Ok(Cow::Owned(ChunkColumn::Constant(first.value(0))));
         }
         self.compute(chunk, context).map(Cow::Owned)
     }
@@ -188,7 +188,7 @@ impl<'a> VectorizedExpression<'a> {
         context.step()?;
         let (rows, used, graph) = (chunk.rows, self.used, self.graph);
         Ok(match &mut self.kind {
-            ExpressionKind::Constant(value) => ChunkColumn::Same(value.clone()),
+            ExpressionKind::Constant(value) => ChunkColumn::Constant(value.clone()),
             ExpressionKind::Slot(slot) => chunk.column(*slot).clone(),
             ExpressionKind::Property(entity, name, key) => {
                 property(&*entity.evaluate(chunk, context)?, rows, (name, *key), graph, context)?
@@ -207,26 +207,26 @@ impl<'a> VectorizedExpression<'a> {
                 kernels::binary(*operator, &a, &b, rows, context)?
             }
             ExpressionKind::Not(operand) => ChunkColumn::Booleans(
-                operand.booleans(chunk, context)?.into_iter().map(|truth| truth.map(|own| !own)).collect(),
+                operand.booleans(chunk, context)?.into_iter().map(|truth| truth.map(|flag| !flag)).collect(),
             ),
-            ExpressionKind::IsNull(operand, wanted) => {
+            ExpressionKind::IsNull(operand, expected) => {
                 let column = operand.evaluate(chunk, context)?;
                 ChunkColumn::Booleans(
-                    (0..rows).map(|row| Some(column.cell(row).is_null() == *wanted)).collect(),
+                    (0..rows).map(|row| Some(column.cell(row).is_null() == *expected)).collect(),
                 )
             }
-            ExpressionKind::Connective(operands, decisive) => {
-                branches::connective(operands, *decisive, chunk, context)?
+            ExpressionKind::Connective(operands, short_circuit) => {
+                branches::connective(operands, *short_circuit, chunk, context)?
             }
             ExpressionKind::Case(conditions, results) => branches::case(conditions, results, chunk, context)?,
             ExpressionKind::Coalesce(arguments) => branches::coalesce(arguments, chunk, context)?,
             ExpressionKind::Function(function, arguments) => {
                 let columns = Self::evaluate_all(arguments, chunk, context)?;
                 let mut values = vec![Value::Null; columns.len()];
-                for_rows(rows, context, |row, context| {
+                map_rows(rows, context, |row, context| {
                     // A constant is cloned once, because all threads share its reference count.
                     for (value, column) in values.iter_mut().zip(&columns) {
-                        if row == 0 || !matches!(column, ChunkColumn::Same(_)) {
+                        if row == 0 || !matches!(column, ChunkColumn::Constant(_)) {
                             *value = column.value(row);
                         }
                     }
@@ -246,35 +246,35 @@ impl<'a> VectorizedExpression<'a> {
                     }
                 }
             }
-            ExpressionKind::Once(by_row, last) => for_rows(rows, context, |row, context| match last {
+            ExpressionKind::Once(by_row, last) => map_rows(rows, context, |row, context| match last {
                 Some(value) if by_row.has_same_inputs(chunk, row, used) => Ok(value.clone()),
                 _ => Ok(last.insert(by_row.evaluate(chunk, row, used, context)?).clone()),
             })?,
             ExpressionKind::ByRow(by_row) | ExpressionKind::HasLabel(_, _, by_row) => {
-                for_rows(rows, context, |row, context| by_row.evaluate(chunk, row, used, context))?
+                map_rows(rows, context, |row, context| by_row.evaluate(chunk, row, used, context))?
             }
         })
     }
 }
 
 fn property<'a>(
-    of: &ChunkColumn<'a>,
+    source: &ChunkColumn<'a>,
     rows: usize,
     (name, key): (&str, Option<KeyId>),
     graph: &'a Graph,
     context: &mut Context<'a>,
 ) -> Result<ChunkColumn<'a>> {
-    let (ids, reader) = match of {
+    let (ids, reader) = match source {
         ChunkColumn::Nodes(ids) => (ids, key.map(|key| graph.node_property_reader(key))),
         ChunkColumn::Relationships(ids) => (ids, key.map(|key| graph.relationship_property_reader(key))),
         _ => {
-            return for_rows(rows, context, |row, context| {
-                property_by_name(&of.cell(row).as_value(), name, context)
+            return map_rows(rows, context, |row, context| {
+                property_by_name(&source.cell(row).as_value(), name, context)
             });
         }
     };
     context.statement.hits += rows as u64;
-    Ok(reader.map_or(ChunkColumn::Same(Value::Null), |reader| kernels::read(reader, ids)))
+    Ok(reader.map_or(ChunkColumn::Constant(Value::Null), |reader| kernels::read(reader, ids)))
 }
 
 fn maps<'a>(
@@ -285,7 +285,7 @@ fn maps<'a>(
 ) -> Result<ChunkColumn<'a>> {
     // Copy the plan's names to avoid contention on their reference counts.
     let keys: Vec<Arc<str>> = keys.iter().map(|key| Arc::from(&**key)).collect();
-    for_rows(rows, context, |row, context| {
+    map_rows(rows, context, |row, context| {
         let map = Map::from_pairs(keys.iter().cloned().zip(values.iter().map(|column| column.value(row))));
         map.iter().try_for_each(|(_, value)| context.check_if_long(value))?;
         checked(map)

@@ -88,8 +88,8 @@ impl Accumulator {
             AggregateState::Count(count) => *count += 1,
             AggregateState::Sum(sum) => sum.add("sum", value)?,
             AggregateState::Avg(sum) => sum.add("avg", value)?,
-            AggregateState::Extreme(wanted, best) => {
-                if best.as_ref().is_none_or(|best| order(value, best) == *wanted) {
+            AggregateState::Extreme(ordering, best) => {
+                if best.as_ref().is_none_or(|best| order(value, best) == *ordering) {
                     *best = Some(value.clone());
                     context.memory.track()?;
                 }
@@ -149,11 +149,11 @@ fn number(function: &str, value: &Value) -> Result<f64, ExecError> {
     match value {
         Value::Integer(i) => Ok(*i as f64),
         Value::Float(f) => Ok(*f),
-        other => Err(not_aggregated(function, other)),
+        other => Err(aggregate_type_error(function, other)),
     }
 }
 
-pub(super) fn not_aggregated(function: &str, value: &Value) -> ExecError {
+pub(super) fn aggregate_type_error(function: &str, value: &Value) -> ExecError {
     ExecError::type_error(
         "InvalidArgumentValue",
         format!("{function}() takes only numbers or durations of one kind, got {}", value.type_name()),

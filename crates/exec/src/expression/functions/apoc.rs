@@ -45,17 +45,17 @@ pub(super) static FUNCTIONS: &[Function] = &[
         if a[0].is_null() {
             return Ok(Value::Null);
         }
-        let (items, unwanted) =
+        let (items, excluded) =
             (list("apoc.coll.removeAll", &a[0])?, sorted(or_empty("apoc.coll.removeAll", &a[1])?));
-        collect_list(items.iter().filter(|item| !sorted_contains(&unwanted, item)), c)
+        collect_list(items.iter().filter(|item| !sorted_contains(&excluded, item)), c)
     }),
     lenient("apoc.coll.subtract", 2..=2, |a, c| {
         if a[0].is_null() || a[1].is_null() {
             return Ok(a[0].clone());
         }
-        let (items, unwanted) =
+        let (items, excluded) =
             (list("apoc.coll.subtract", &a[0])?, sorted(list("apoc.coll.subtract", &a[1])?));
-        collect_list(distinct(items).into_iter().filter(|item| !sorted_contains(&unwanted, item)), c)
+        collect_list(distinct(items).into_iter().filter(|item| !sorted_contains(&excluded, item)), c)
     }),
     lenient("apoc.coll.intersection", 2..=2, |a, c| {
         let name = "apoc.coll.intersection";
@@ -111,9 +111,9 @@ pub(super) static FUNCTIONS: &[Function] = &[
         }
         map_of("apoc.map.fromLists", keys.iter().cloned().zip(values.iter().cloned()), c)
     }),
-    lenient("apoc.map.merge", 2..=2, |a, _| merged("apoc.map.merge", a)),
+    lenient("apoc.map.merge", 2..=2, |a, _| merge("apoc.map.merge", a)),
     strict("apoc.map.mergelist", 1..=1, |a, _| {
-        merged("apoc.map.mergeList", list("apoc.map.mergeList", &a[0])?)
+        merge("apoc.map.mergeList", list("apoc.map.mergeList", &a[0])?)
     }),
     lenient("apoc.map.setkey", 3..=3, |a, _| {
         let mut map = map("apoc.map.setKey", &a[0])?;
@@ -121,7 +121,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(map.into())
     }),
     strict("apoc.map.flatten", 1..=2, |a, c| {
-        let delimiter = a.get(1).map_or(Ok("."), |given| string_argument("apoc.map.flatten", given))?;
+        let delimiter = a.get(1).map_or(Ok("."), |value| string_argument("apoc.map.flatten", value))?;
         let mut pairs = Vec::new();
         flatten(&map("apoc.map.flatten", &a[0])?, "", delimiter, &mut pairs, c)?;
         Ok(Map::from_pairs(pairs).into())
@@ -133,8 +133,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(without_keys(&map("apoc.map.removeKeys", &a[0])?, &keys, matches!(a[2], Value::Boolean(true)))
             .into())
     }),
-    strict("apoc.sorted by", 3..=3, |a, _| Ok(sorted_by(as_list(&a[0]), as_list(&a[1]), as_list(&a[2])))),
-    strict("apoc.grouped by", 2..=2, |a, _| Ok(grouped_by(as_list(&a[0]), as_list(&a[1])))),
+    strict("apoc.sorted by", 3..=3, |a, _| Ok(sort_by_keys(as_list(&a[0]), as_list(&a[1]), as_list(&a[2])))),
+    strict("apoc.grouped by", 2..=2, |a, _| Ok(group_by_keys(as_list(&a[0]), as_list(&a[1])))),
     strict("apoc.relationship types", 1..=1, |a, c| relationship_types(&a[0], c)),
     lenient("apoc.fail with", 2..=2, |a, _| {
         Err(ExecError::call_failed("function", &plain(&a[0]), &plain(&a[1])))
@@ -166,10 +166,10 @@ fn map(function: &str, value: &Value) -> Result<Map, ExecError> {
 }
 
 /// Returns the minimum or maximum non-null element. If two are incomparable, the first wins.
-fn extreme(items: &[Value], wanted: Ordering) -> Value {
-    let known = items.iter().filter(|item| !item.is_null());
-    let best = known
-        .reduce(|best, item| if compare(item, best) == Comparison::Ordered(wanted) { item } else { best });
+fn extreme(items: &[Value], ordering: Ordering) -> Value {
+    let non_null = items.iter().filter(|item| !item.is_null());
+    let best = non_null
+        .reduce(|best, item| if compare(item, best) == Comparison::Ordered(ordering) { item } else { best });
     best.cloned().unwrap_or_default()
 }
 
@@ -194,7 +194,7 @@ fn sorted_contains(sorted: &[&Value], value: &Value) -> bool {
 fn distinct(items: &[Value]) -> Vec<&Value> {
     let mut positions: Vec<usize> = (0..items.len()).collect();
     positions.sort_by(|left, right| order(&items[*left], &items[*right]));
-    positions.dedup_by(|index, kept| is_equivalent(&items[*index], &items[*kept]));
+    positions.dedup_by(|index, previous| is_equivalent(&items[*index], &items[*previous]));
     positions.sort_unstable();
     positions.into_iter().map(|position| &items[position]).collect()
 }
@@ -229,7 +229,7 @@ fn join(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecErr
     Ok(joined.into())
 }
 
-/// Creates a map. Keys are converted to strings; entries whose key is null are left out.
+/// Creates a map. Keys are converted to strings; entries whose key is null are omitted.
 fn map_of(
     function: &str,
     pairs: impl IntoIterator<Item = (Value, Value)>,
@@ -248,7 +248,7 @@ fn map_of(
     Ok(Map::from_pairs(entries).into())
 }
 
-fn merged(function: &str, maps: &[Value]) -> Result<Value, ExecError> {
+fn merge(function: &str, maps: &[Value]) -> Result<Value, ExecError> {
     let mut pairs = BTreeMap::new();
     for entry in maps {
         pairs.extend(map(function, entry)?.iter().map(|(key, value)| (Arc::clone(key), value.clone())));
@@ -291,12 +291,12 @@ fn without_keys(map: &Map, keys: &[&Value], is_recursive: bool) -> Map {
             .map(Value::from),
         other => inner(other),
     };
-    let kept = map.iter().filter(|(key, _)| !sorted_contains(keys, &Value::String(Arc::clone(key))));
-    Map::from_pairs(kept.filter_map(|(key, value)| Some((Arc::clone(key), rest(value)?))))
+    let entries = map.iter().filter(|(key, _)| !sorted_contains(keys, &Value::String(Arc::clone(key))));
+    Map::from_pairs(entries.filter_map(|(key, value)| Some((Arc::clone(key), rest(value)?))))
 }
 
 /// Stably sorts items by their key lists, with null as the smallest value.
-fn sorted_by(items: &[Value], keys: &[Value], are_ascending: &[Value]) -> Value {
+fn sort_by_keys(items: &[Value], keys: &[Value], are_ascending: &[Value]) -> Value {
     let mut rows: Vec<_> = items.iter().zip(keys.iter().map(as_list)).collect();
     rows.sort_by(|(_, left), (_, right)| {
         let mut orders = left.iter().zip(*right).zip(are_ascending).map(|((left, right), is_ascending)| {
@@ -309,7 +309,7 @@ fn sorted_by(items: &[Value], keys: &[Value], are_ascending: &[Value]) -> Value 
 }
 
 /// Returns a list of the items for each distinct key, in the order in which the keys first occur.
-fn grouped_by(items: &[Value], keys: &[Value]) -> Value {
+fn group_by_keys(items: &[Value], keys: &[Value]) -> Value {
     let mut positions: Vec<usize> = (0..items.len().min(keys.len())).collect();
     positions.sort_by(|left, right| order(&keys[*left], &keys[*right]));
     let mut groups: Vec<_> =
@@ -361,7 +361,7 @@ fn direction_and_type(text: &str) -> (&'static [Direction], Option<&str>) {
 fn degree(
     function: &str,
     arguments: &[Value],
-    wanted: &[Direction],
+    directions: &[Direction],
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
     let Value::Node(node) = &arguments[0] else { return Err(wrong_type(function, "a Node", &arguments[0])) };
@@ -372,13 +372,13 @@ fn degree(
     let mut count = 0;
     for (sides, name) in relationship_filter(filter) {
         context.step()?;
-        for side in sides.iter().filter(|side| wanted.contains(side)) {
+        for side in sides.iter().filter(|side| directions.contains(side)) {
             count += relationships(*node, *side, name, context);
         }
         // A self-loop appears in both directions but counts once.
-        let (graph, is_on_both) = (context.graph(), sides.len() == 2 && wanted.len() == 2);
+        let (graph, is_undirected) = (context.graph(), sides.len() == 2 && directions.len() == 2);
         let kind = name.map(|name| graph.relationship_type(name));
-        if is_on_both && kind != Some(None) {
+        if is_undirected && kind != Some(None) {
             graph.adjacency_towards(*node, Direction::Outgoing, kind.flatten(), *node, |loops| {
                 count -= loops.len() as u64
             });

@@ -10,7 +10,7 @@ const DEFAULT_PATTERN: &str = "#,##0.###";
 
 pub(super) static FUNCTIONS: &[Function] = &[
     lenient("apoc.number.format", 1..=3, |a, _| {
-        let pattern = NumberPattern::of("apoc.number.format", a)?;
+        let pattern = NumberPattern::from_arguments("apoc.number.format", a)?;
         Ok(match a[0] {
             Value::Integer(number) => {
                 let digits = (u128::from(number.unsigned_abs()) * u128::from(pattern.factor)).to_string();
@@ -18,7 +18,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
             }
             Value::Float(number) if number.is_nan() => "NaN".into(),
             Value::Float(number) => {
-                let digits = rounded(number.abs() * f64::from(pattern.factor), pattern.fraction_digits_max);
+                let digits = round(number.abs() * f64::from(pattern.factor), pattern.fraction_digits_max);
                 pattern.format(number.is_sign_negative(), &digits).into()
             }
             _ => Value::Null,
@@ -55,7 +55,7 @@ struct NumberPattern {
 
 impl NumberPattern {
     /// Reads the second and third argument of a function.
-    fn of(function: &str, arguments: &[Value]) -> Result<Self, ExecError> {
+    fn from_arguments(function: &str, arguments: &[Value]) -> Result<Self, ExecError> {
         let text = |index: usize| match arguments.get(index) {
             None | Some(Value::Null) => Ok(""),
             Some(value) => string_argument(function, value),
@@ -180,14 +180,14 @@ fn split_pattern(pattern: &str) -> Option<(&str, &str, &str)> {
 }
 
 /// Returns the shortest decimal form if it has few enough digits, and otherwise rounds half to even.
-fn rounded(number: f64, digits: usize) -> String {
+fn round(number: f64, digits: usize) -> String {
     let shortest = number.to_string();
     let is_long = shortest.split_once('.').is_some_and(|(_, fraction)| fraction.len() > digits);
     if is_long { format!("{number:.digits$}") } else { shortest }
 }
 
 fn parse(function: &str, arguments: &[Value]) -> Result<Value, ExecError> {
-    let pattern = NumberPattern::of(function, arguments)?;
+    let pattern = NumberPattern::from_arguments(function, arguments)?;
     if arguments[0].is_null() {
         return Ok(Value::Null);
     }

@@ -9,7 +9,7 @@ use samyama_graph::Value;
 use super::{Function, integer_argument, lenient, strict, string_argument, wrong_type};
 use crate::ExecError;
 use crate::expression::Context;
-use crate::expression::pattern::Matching;
+use crate::expression::pattern::MatchMode;
 use crate::expression::pattern_subject::Subject;
 
 pub(super) static FUNCTIONS: &[Function] = &[
@@ -29,7 +29,7 @@ fn subject_and_regex<'v>(
         return Err(wrong_type(function, "a String", &arguments[1]));
     };
     let subject = Subject::new(text, pattern, &context.memory)?;
-    let regex = Arc::clone(context.regex_for(&subject, pattern, Matching::Search)?);
+    let regex = Arc::clone(context.regex_for(&subject, pattern, MatchMode::Search)?);
     Ok((subject, regex))
 }
 
@@ -73,7 +73,7 @@ fn expand(
     out: &mut String,
     context: &Context<'_>,
 ) -> Result<(), ExecError> {
-    let wrong = || {
+    let invalid = || {
         let reason =
             "in a replacement, `$` begins the number or name of a group, and `\\` escapes a character";
         ExecError::call_failed("function", "apoc.text.replace", reason)
@@ -82,15 +82,15 @@ fn expand(
         context.check_if_ticked()?;
         out.push_str(&rest[..at]);
         let after = &rest[at + 1..];
-        let (piece, length) = if rest[at..].starts_with('\\') {
-            let length = after.chars().next().ok_or_else(wrong)?.len_utf8();
+        let (part, length) = if rest[at..].starts_with('\\') {
+            let length = after.chars().next().ok_or_else(invalid)?.len_utf8();
             (&after[..length], length)
         } else {
-            let (group, length) = group_at(after, regex).ok_or_else(wrong)?;
+            let (group, length) = group_at(after, regex).ok_or_else(invalid)?;
             (found.get(group).map_or("", |group| subject.text_of(group)), length)
         };
-        context.memory.ensure_string(out.len() + piece.len())?;
-        out.push_str(piece);
+        context.memory.ensure_string(out.len() + part.len())?;
+        out.push_str(part);
         rest = &after[length..];
     }
     out.push_str(rest);
@@ -101,7 +101,7 @@ fn expand(
 /// longest prefix that is a valid group.
 fn group_at(text: &str, regex: &Regex) -> Option<(usize, usize)> {
     if let Some((name, _)) = text.strip_prefix('{').and_then(|rest| rest.split_once('}')) {
-        return Some((regex.capture_names().position(|own| own == Some(name))?, name.len() + 2));
+        return Some((regex.capture_names().position(|candidate| candidate == Some(name))?, name.len() + 2));
     }
     let digits = text.bytes().take(9).take_while(u8::is_ascii_digit).count();
     let numbers = (1..=digits).filter_map(|length| Some((text[..length].parse().ok()?, length)));

@@ -13,7 +13,7 @@ use super::text::plain;
 use super::{Function, integer_argument, lenient, strict, string_argument, wrong_type};
 use crate::ExecError;
 use crate::expression::{Context, as_list};
-use crate::limits::{EDIT_DISTANCE_STEPS_MAX, QUICK_EDIT_DISTANCE_STEPS_MAX};
+use crate::limits::{EDIT_DISTANCE_STEPS_MAX, INLINE_EDIT_DISTANCE_STEPS_MAX};
 
 /// Characters escaped by form encoding, which writes a space as `+`.
 const FORM_ESCAPED: &AsciiSet =
@@ -54,10 +54,10 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(URL_SAFE.encode(string_argument("apoc.text.base64UrlEncode", &a[0])?).into())
     }),
     strict("apoc.text.base64decode", 1..=1, |a, _| {
-        decoded("apoc.text.base64Decode", &a[0], &base64::alphabet::STANDARD)
+        decode("apoc.text.base64Decode", &a[0], &base64::alphabet::STANDARD)
     }),
     strict("apoc.text.base64urldecode", 1..=1, |a, _| {
-        decoded("apoc.text.base64UrlDecode", &a[0], &base64::alphabet::URL_SAFE)
+        decode("apoc.text.base64UrlDecode", &a[0], &base64::alphabet::URL_SAFE)
     }),
     strict("apoc.text.charat", 2..=2, |a, _| {
         let (text, at) =
@@ -76,7 +76,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         [Value::Null, _] | [_, Value::Null] => Ok(a[0].clone()),
         _ => format(string_argument("apoc.text.format", &a[0])?, as_list(&a[1]), c),
     }),
-    strict("apoc.util.md5", 1..=1, |a, _| Ok(hex(&md5::Md5::digest(joined("apoc.util.md5", &a[0])?)))),
+    strict("apoc.util.md5", 1..=1, |a, _| Ok(hex(&md5::Md5::digest(join("apoc.util.md5", &a[0])?)))),
     strict("apoc.util.sha1", 1..=1, |a, _| sha("apoc.util.sha1", &a[0], &digest::SHA1_FOR_LEGACY_USE_ONLY)),
     strict("apoc.util.sha256", 1..=1, |a, _| sha("apoc.util.sha256", &a[0], &digest::SHA256)),
     strict("apoc.util.sha384", 1..=1, |a, _| sha("apoc.util.sha384", &a[0], &digest::SHA384)),
@@ -98,7 +98,7 @@ fn compare_strings(
             format!("the product of the lengths of the strings may be at most {EDIT_DISTANCE_STEPS_MAX}");
         return Err(ExecError::call_failed("function", function, &reason));
     }
-    if steps > QUICK_EDIT_DISTANCE_STEPS_MAX {
+    if steps > INLINE_EDIT_DISTANCE_STEPS_MAX {
         context.move_to_pool_if(|| true)?;
         context.check()?;
         context.memory.ensure((left.len() + right.len()) * size_of::<usize>())?;
@@ -106,7 +106,7 @@ fn compare_strings(
     Ok(compare(left, right))
 }
 
-fn decoded(function: &str, text: &Value, alphabet: &base64::alphabet::Alphabet) -> Result<Value, ExecError> {
+fn decode(function: &str, text: &Value, alphabet: &base64::alphabet::Alphabet) -> Result<Value, ExecError> {
     let lenient = GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
     let bytes = GeneralPurpose::new(alphabet, lenient).decode(string_argument(function, text)?);
     let bytes = bytes.map_err(|error| ExecError::call_failed("function", function, &error.to_string()))?;
@@ -130,12 +130,12 @@ fn java_text(function: &str, value: &Value) -> Result<String, ExecError> {
     }
 }
 
-fn joined(function: &str, values: &Value) -> Result<String, ExecError> {
+fn join(function: &str, values: &Value) -> Result<String, ExecError> {
     as_list(values).iter().filter(|item| !item.is_null()).map(|item| java_text(function, item)).collect()
 }
 
 fn sha(function: &str, values: &Value, algorithm: &'static digest::Algorithm) -> Result<Value, ExecError> {
-    Ok(hex(digest::digest(algorithm, joined(function, values)?.as_bytes()).as_ref()))
+    Ok(hex(digest::digest(algorithm, join(function, values)?.as_bytes()).as_ref()))
 }
 
 fn hex(bytes: &[u8]) -> Value {
@@ -149,10 +149,10 @@ fn format(mut rest: &str, values: &[Value], context: &Context<'_>) -> Result<Val
         out.push_str(before);
         let end = after.find(|c: char| !matches!(c, '0'..='9' | '-' | '+' | '.')).unwrap_or(after.len());
         let (options, letter) = (&after[..end], after[end..].chars().next().unwrap_or(' '));
-        let piece = match letter {
-            '%' => formatted(&"%".into(), options, 's'),
+        let part = match letter {
+            '%' => format_argument(&"%".into(), options, 's'),
             'n' => Some("\n".to_owned()),
-            _ => values.next().and_then(|value| formatted(value, options, letter)),
+            _ => values.next().and_then(|value| format_argument(value, options, letter)),
         };
         let reason = || {
             format!(
@@ -160,35 +160,33 @@ fn format(mut rest: &str, values: &[Value], context: &Context<'_>) -> Result<Val
                  and %%"
             )
         };
-        out.push_str(
-            &piece.ok_or_else(|| ExecError::call_failed("function", "apoc.text.format", &reason()))?,
-        );
+        out.push_str(&part.ok_or_else(|| ExecError::call_failed("function", "apoc.text.format", &reason()))?);
         context.memory.ensure_string(out.len())?;
         rest = &after[end + 1..];
     }
     Ok((out + rest).into())
 }
 
-fn formatted(value: &Value, options: &str, letter: char) -> Option<String> {
+fn format_argument(value: &Value, options: &str, letter: char) -> Option<String> {
     let sizes = options.trim_start_matches(['-', '0', '+']);
     let flags = &options[..options.len() - sizes.len()];
     let (width, precision) = sizes.split_once('.').map_or((sizes, None), |(width, rest)| (width, Some(rest)));
     let size = |digits: &str| digits.parse::<u16>().ok().map(usize::from);
     let width = if width.is_empty() { 0 } else { size(width)? };
     let precision = precision.map_or(Some(None), |digits| size(digits).map(Some))?;
-    let cut = |text: &str| text.chars().take(precision.unwrap_or(usize::MAX)).collect::<String>();
+    let truncate = |text: &str| text.chars().take(precision.unwrap_or(usize::MAX)).collect::<String>();
     if matches!(letter, 's' | 'b') && flags.contains(['0', '+']) {
         return None;
     }
     let mut text = match (letter, value) {
-        ('s', _) => cut(&java_text("", value).ok()?),
-        ('b', _) => cut(&(!matches!(value, Value::Null | Value::Boolean(false))).to_string()),
-        ('d' | 'f' | 'x', Value::Null) => cut("null"),
-        ('X', Value::Null) => cut("NULL"),
+        ('s', _) => truncate(&java_text("", value).ok()?),
+        ('b', _) => truncate(&(!matches!(value, Value::Null | Value::Boolean(false))).to_string()),
+        ('d' | 'f' | 'x', Value::Null) => truncate("null"),
+        ('X', Value::Null) => truncate("NULL"),
         ('d', Value::Integer(number)) => number.to_string(),
         ('x', Value::Integer(number)) => format!("{number:x}"),
         ('X', Value::Integer(number)) => format!("{number:X}"),
-        ('f', Value::Float(number)) if number.is_finite() => rounded_half_up(*number, precision.unwrap_or(6)),
+        ('f', Value::Float(number)) if number.is_finite() => round_half_up(*number, precision.unwrap_or(6)),
         ('f', Value::Float(_)) => plain(value),
         _ => return None,
     };
@@ -208,7 +206,7 @@ fn formatted(value: &Value, options: &str, letter: char) -> Option<String> {
 }
 
 /// Java rounds the shortest decimal form of a float, so 1.005 becomes 1.01, although the float is a little less than that.
-fn rounded_half_up(number: f64, digits: usize) -> String {
+fn round_half_up(number: f64, digits: usize) -> String {
     let shortest = number.to_string();
     let (whole, fraction) = shortest.split_once('.').unwrap_or((&shortest, ""));
     if fraction.len() <= digits {

@@ -106,14 +106,14 @@ fn decimal_to_integer(text: &str) -> Result<Value, ()> {
     // An exponent that does not fit into 64 bits gives 0 or a number that is far too large.
     let exponent =
         exponent.parse().unwrap_or(if exponent.starts_with('-') { i64::MIN / 2 } else { i64::MAX / 2 });
-    let place = exponent.saturating_add(whole.len() as i64 - (digits.len() - significant.len()) as i64);
-    match usize::try_from(place) {
+    let point = exponent.saturating_add(whole.len() as i64 - (digits.len() - significant.len()) as i64);
+    match usize::try_from(point) {
         _ if significant.is_empty() => Ok(Value::Integer(0)),
         Err(_) | Ok(0) => Ok(Value::Integer(0)),
-        Ok(place) if place <= 19 => {
-            let kept = &significant[..significant.len().min(place)];
+        Ok(point) if point <= 19 => {
+            let integer = &significant[..significant.len().min(point)];
             let sign = if mantissa.starts_with('-') { "-" } else { "" };
-            format!("{sign}{kept:0<place$}").parse().map(Value::Integer).map_err(|_| ())
+            format!("{sign}{integer:0<point$}").parse().map(Value::Integer).map_err(|_| ())
         }
         Ok(_) => Err(()),
     }

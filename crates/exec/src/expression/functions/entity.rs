@@ -38,8 +38,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
         c.record_read(|| Read::Node(id));
         Ok(if c.graph().node_exists(id) { Value::Node(id) } else { Value::Null })
     }),
-    lenient("has all labels", 2..=2, |a, c| has_labels(a, c, |mut names, is_one| names.all(is_one))),
-    lenient("has any label", 2..=2, |a, c| has_labels(a, c, |mut names, is_one| names.any(is_one))),
+    lenient("has all labels", 2..=2, |a, c| has_labels(a, c, |mut names, matches| names.all(matches))),
+    lenient("has any label", 2..=2, |a, c| has_labels(a, c, |mut names, matches| names.any(matches))),
     strict("apoc.any.property", 2..=2, |a, c| {
         let key = string_argument("apoc.any.property", &a[1])?;
         match schema_graph::property(&a[0], key, || c.check_before_count().map(|()| c.graph()))? {
@@ -126,9 +126,9 @@ pub(super) static FUNCTIONS: &[Function] = &[
 fn make_virtual(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
     let [Value::Node(start), Value::String(type_name), Value::Map(properties), Value::Node(end)] = arguments
     else {
-        let what =
+        let message =
             "apoc.create.vRelationship takes a Node, a type as a String, a Map of properties and a Node";
-        return Err(ExecError::type_error("InvalidArgumentValue", what));
+        return Err(ExecError::type_error("InvalidArgumentValue", message));
     };
     context.statement.virtual_relationships += 1;
     // Batches and the parts of a composite query are separate runs, whose ids must not collide.
@@ -176,7 +176,7 @@ fn every_other(parts: &[Arc<Copied>]) -> Value {
 /// A copied relationship has only its endpoint ids. They can be resolved if it came from a graph algorithm.
 fn end_of_copy(graph: &Arc<str>, id: i64, context: &mut Context<'_>) -> Result<Value, ExecError> {
     if *graph != context.caller.resources.database_uuid {
-        return Err(ExecError::no_graph_here());
+        return Err(ExecError::no_graph_selected());
     }
     let node = CopiedNode { graph: Arc::clone(graph), id, labels: Vec::new(), properties: Arc::default() };
     Ok(stored_or_copied(&Arc::new(Copied::Node(node)), context))
@@ -189,7 +189,11 @@ fn path<'v>(function: &str, value: &'v Value) -> Result<&'v Arc<Path>, ExecError
 /// Returns a relationship's type and endpoints, even if this statement deleted it.
 fn ends(id: RelationshipId, context: &Context<'_>) -> Result<RelationshipEnds, ExecError> {
     if let Some((start, type_id, end)) = id.as_pattern() {
-        return Ok(RelationshipEnds { start: NodeId::of_label(start), end: NodeId::of_label(end), type_id });
+        return Ok(RelationshipEnds {
+            start: NodeId::for_label(start),
+            end: NodeId::for_label(end),
+            type_id,
+        });
     }
     let deleted = || context.statement.deleted_relationships.get(&id).copied();
     context.graph().relationship(id).or_else(deleted).ok_or_else(|| deleted_relationship(id))
@@ -244,12 +248,12 @@ fn has_labels(
             quantifier(names.iter(), &|name| *name == relationship.type_name)
         }
         Value::Copied(copied) if copied.id().is_some() => {
-            let mut own = HashSet::new();
+            let mut actual = HashSet::new();
             for name in &names {
                 context.check_if_ticked()?;
-                own.extend(copied.has_label(name).then_some(name));
+                actual.extend(copied.has_label(name).then_some(name));
             }
-            quantifier(names.iter(), &|name| own.contains(name))
+            quantifier(names.iter(), &|name| actual.contains(name))
         }
         other => return Err(wrong_type("label test", "a Node or Relationship", other)),
     };

@@ -15,16 +15,16 @@ pub(super) fn lower_case(name: &str) -> SmallVec<[u8; 24]> {
 
 /// Normalizes the case of keys that match one of `names`.
 pub(super) fn with_canonical_keys<'m>(map: &'m Map, names: &[&[&str]]) -> Result<Cow<'m, Map>, ExecError> {
-    let respelled = |key: &str| {
+    let canonical = |key: &str| {
         let mut names = names.iter().copied().flatten().copied();
         names.find(|name| name.eq_ignore_ascii_case(key)).filter(|name| *name != key)
     };
-    if map.iter().all(|(key, _)| respelled(key).is_none()) {
+    if map.iter().all(|(key, _)| canonical(key).is_none()) {
         return Ok(Cow::Borrowed(map));
     }
     let entries = map
         .iter()
-        .map(|(key, value)| (respelled(key).map_or_else(|| Arc::clone(key), Arc::from), value.clone()));
+        .map(|(key, value)| (canonical(key).map_or_else(|| Arc::clone(key), Arc::from), value.clone()));
     Map::from_distinct(entries.collect()).map(Cow::Owned).map_err(|key| {
         let message = format!("Duplicate field `{key}`: field names are case-insensitive");
         ExecError::argument_error("InvalidArgumentValue", message)

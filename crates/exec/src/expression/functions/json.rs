@@ -104,12 +104,12 @@ pub fn scalar_text(value: &Value) -> String {
 }
 
 /// Escaping can make a string six times as long, so the limits are checked for each piece.
-fn quoted(mut text: &str, out: &mut String, context: &Context<'_>) -> Result<(), ExecError> {
-    const PIECE_BYTES: usize = 16 << 10;
+fn write_quoted(mut text: &str, out: &mut String, context: &Context<'_>) -> Result<(), ExecError> {
+    const CHUNK_BYTES: usize = 16 << 10;
     out.push('"');
     while !text.is_empty() {
-        let (piece, rest) = text.split_at(text.floor_char_boundary(PIECE_BYTES));
-        let escaped = serde_json::Value::from(piece).to_string();
+        let (chunk, rest) = text.split_at(text.floor_char_boundary(CHUNK_BYTES));
+        let escaped = serde_json::Value::from(chunk).to_string();
         context.memory.ensure_string(out.len() + escaped.len())?;
         out.push_str(&escaped[1..escaped.len() - 1]);
         text = rest;
@@ -141,8 +141,8 @@ fn write(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(
         }
         Value::Vector(vector) => write_list(&vector.coordinates().collect::<Vec<_>>(), out, context)?,
         Value::Point(point) => write_point(point, out),
-        Value::String(text) => quoted(text, out, context)?,
-        other => quoted(&scalar_text(other), out, context)?,
+        Value::String(text) => write_quoted(text, out, context)?,
+        other => write_quoted(&scalar_text(other), out, context)?,
     }
     Ok(())
 }
@@ -161,7 +161,7 @@ fn write_map(map: &Map, out: &mut String, context: &mut Context<'_>) -> Result<(
     out.push('{');
     for (position, (key, item)) in map.iter().enumerate() {
         out.push_str(if position > 0 { "," } else { "" });
-        quoted(key, out, context)?;
+        write_quoted(key, out, context)?;
         out.push(':');
         write(item, out, context)?;
     }
@@ -201,7 +201,7 @@ fn write_relationship(value: &Value, out: &mut String, context: &mut Context<'_>
     let graph = context.graph();
     let ends = graph.relationship(*id).ok_or_else(|| deleted_relationship(*id))?;
     out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", id.0));
-    quoted(graph.relationship_type_name(ends.type_id), out, context)?;
+    write_quoted(graph.relationship_type_name(ends.type_id), out, context)?;
     for (name, node) in [("start", ends.start), ("end", ends.end)] {
         out.push_str(&format!(",\"{name}\":"));
         write_node(&Value::Node(node), out, context)?;
@@ -217,7 +217,7 @@ fn write_virtual(
     context: &mut Context<'_>,
 ) -> Result<(), ExecError> {
     out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", relationship.id));
-    quoted(&relationship.type_name, out, context)?;
+    write_quoted(&relationship.type_name, out, context)?;
     for (name, node) in [("start", relationship.start), ("end", relationship.end)] {
         out.push_str(&format!(",\"{name}\":"));
         write_node(&Value::Node(node), out, context)?;
@@ -246,7 +246,7 @@ fn write_copied(copied: &Copied, out: &mut String, context: &mut Context<'_>) ->
         }
         Copied::Relationship(relationship) => {
             out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", relationship.id));
-            quoted(&relationship.type_name, out, context)?;
+            write_quoted(&relationship.type_name, out, context)?;
             out.push_str(&format!(
                 ",\"start\":{}}},\"end\":{}}}",
                 node(relationship.start),
@@ -262,7 +262,7 @@ fn write_copied(copied: &Copied, out: &mut String, context: &mut Context<'_>) ->
 
 /// Writes a point. In geographic coordinates, `x` is the longitude and `y` the latitude.
 fn write_point(point: &Point, out: &mut String) {
-    let crs = super::space::crs_name(point.srid);
+    let crs = super::spatial::crs_name(point.srid);
     let is_geographic = point.is_geographic();
     let names = if is_geographic { ["latitude", "longitude", "height"] } else { ["x", "y", "z"] };
     let (first, second) = if is_geographic { (point.y, point.x) } else { (point.x, point.y) };

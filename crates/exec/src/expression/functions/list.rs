@@ -49,8 +49,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
         a[1..].iter().try_fold(a[0].clone(), |left, right| concatenate(left, right.clone(), c))
     }),
     lenient("range", 2..=3, |a, c| range(a, true, c)),
-    // The front end replaces `range` by this function if it knows that an argument is a
-    // float. That is an error.
+    // The front end substitutes this for `range` when an argument is statically a float, so that the call
+    // fails.
     lenient("range of integers", 2..=3, |a, c| range(a, false, c)),
     strict("apoc.coll.toset", 1..=1, |a, c| {
         let items = list("apoc.coll.toSet", &a[0])?;
@@ -58,7 +58,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         // Keep the first occurrence of each element.
         let mut positions: Vec<usize> = (0..items.len()).collect();
         positions.sort_by(|left, right| order(&items[*left], &items[*right]));
-        positions.dedup_by(|index, kept| order(&items[*index], &items[*kept]).is_eq());
+        positions.dedup_by(|index, previous| order(&items[*index], &items[*previous]).is_eq());
         positions.sort_unstable();
         Ok(Value::from(positions.into_iter().map(|position| items[position].clone()).collect::<Vec<_>>()))
     }),
@@ -112,12 +112,12 @@ pub(crate) struct Range {
     next: i64,
     step: i64,
     /// The remaining count, saturated at `u64::MAX`.
-    left: u64,
+    remaining: u64,
 }
 
 impl Range {
-    pub(crate) fn left(&self) -> u64 {
-        self.left
+    pub(crate) fn remaining(&self) -> u64 {
+        self.remaining
     }
 }
 
@@ -125,7 +125,7 @@ impl Iterator for Range {
     type Item = i64;
 
     fn next(&mut self) -> Option<i64> {
-        self.left = self.left.checked_sub(1)?;
+        self.remaining = self.remaining.checked_sub(1)?;
         let found = self.next;
         // This can only overflow after the last number, where the result is not used.
         self.next = found.wrapping_add(self.step);
@@ -133,18 +133,18 @@ impl Iterator for Range {
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        let left = usize::try_from(self.left).ok();
-        (left.unwrap_or(usize::MAX), left)
+        let remaining = usize::try_from(self.remaining).ok();
+        (remaining.unwrap_or(usize::MAX), remaining)
     }
 }
 
 /// Returns the numbers of `range()` for these arguments.
-pub(crate) fn range_of(arguments: &[Value], takes_floats: bool) -> Result<Range, ExecError> {
+pub(crate) fn range_of(arguments: &[Value], accepts_floats: bool) -> Result<Range, ExecError> {
     let mut bounds = [0, 0, 1];
     for (bound, argument) in bounds.iter_mut().zip(arguments) {
         *bound = match argument {
             Value::Integer(integer) => *integer,
-            Value::Float(float) if takes_floats => *float as i64,
+            Value::Float(float) if accepts_floats => *float as i64,
             other => {
                 return Err(ExecError::argument_error(
                     "InvalidArgumentType",
@@ -159,14 +159,14 @@ pub(crate) fn range_of(arguments: &[Value], takes_floats: bool) -> Result<Range,
         return Err(ExecError::argument_error("NumberOutOfRange", "the step of range() must not be 0"));
     }
     // With 128 bits, the following cannot overflow.
-    let is_away = (end - start).signum() * wide_step.signum() < 0;
-    let length = if is_away { 0 } else { (end - start) / wide_step + 1 };
-    Ok(Range { next, step, left: u64::try_from(length).unwrap_or(u64::MAX) })
+    let is_empty = (end - start).signum() * wide_step.signum() < 0;
+    let length = if is_empty { 0 } else { (end - start) / wide_step + 1 };
+    Ok(Range { next, step, remaining: u64::try_from(length).unwrap_or(u64::MAX) })
 }
 
 /// Returns the numbers as a list. Checks the length before it allocates memory.
-fn range(arguments: &[Value], takes_floats: bool, context: &mut Context<'_>) -> Result<Value, ExecError> {
-    let range = range_of(arguments, takes_floats)?;
-    context.memory.ensure_list(usize::try_from(range.left()).unwrap_or(usize::MAX))?;
+fn range(arguments: &[Value], accepts_floats: bool, context: &mut Context<'_>) -> Result<Value, ExecError> {
+    let range = range_of(arguments, accepts_floats)?;
+    context.memory.ensure_list(usize::try_from(range.remaining()).unwrap_or(usize::MAX))?;
     Ok(Value::from(range.map(Value::Integer).collect::<Vec<_>>()))
 }

@@ -5,10 +5,10 @@ use std::f64::consts;
 
 use samyama_graph::Value;
 
-use super::{Function, float_argument, lenient, strict, string_argument, whole_argument, wrong_type};
+use super::{Function, float_argument, lenient, strict, string_argument, truncated_integer, wrong_type};
 use crate::ExecError;
 
-macro_rules! of_float {
+macro_rules! map_float {
     ($name:literal, $function:expr) => {
         strict($name, 1..=1, |a, _| {
             let function: fn(f64) -> f64 = $function;
@@ -31,34 +31,34 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Value::Float(f) => Ok(Value::Integer(i64::from(*f > 0.0) - i64::from(*f < 0.0))),
         other => Err(wrong_type("sign", "a number", other)),
     }),
-    of_float!("ceil", f64::ceil),
-    of_float!("floor", f64::floor),
+    map_float!("ceil", f64::ceil),
+    map_float!("floor", f64::floor),
     strict("round", 1..=3, |a, _| {
-        let digits = a.get(1).map_or(Ok(0), |digits| whole_argument("round", digits))?;
+        let digits = a.get(1).map_or(Ok(0), |digits| truncated_integer("round", digits))?;
         let mode = a.get(2).map(|mode| string_argument("round", mode)).transpose()?;
         round(float_argument("round", &a[0])?, digits, mode)
     }),
-    of_float!("sqrt", f64::sqrt),
-    of_float!("exp", f64::exp),
-    of_float!("log", f64::ln),
-    of_float!("log10", f64::log10),
-    of_float!("sin", f64::sin),
-    of_float!("cos", f64::cos),
-    of_float!("tan", f64::tan),
-    of_float!("cot", |x| 1.0 / x.tan()),
-    of_float!("asin", f64::asin),
-    of_float!("acos", f64::acos),
-    of_float!("atan", f64::atan),
-    of_float!("sinh", f64::sinh),
-    of_float!("cosh", f64::cosh),
-    of_float!("tanh", f64::tanh),
-    of_float!("coth", |x| if x == 0.0 { f64::NAN } else { 1.0 / x.tanh() }),
+    map_float!("sqrt", f64::sqrt),
+    map_float!("exp", f64::exp),
+    map_float!("log", f64::ln),
+    map_float!("log10", f64::log10),
+    map_float!("sin", f64::sin),
+    map_float!("cos", f64::cos),
+    map_float!("tan", f64::tan),
+    map_float!("cot", |x| 1.0 / x.tan()),
+    map_float!("asin", f64::asin),
+    map_float!("acos", f64::acos),
+    map_float!("atan", f64::atan),
+    map_float!("sinh", f64::sinh),
+    map_float!("cosh", f64::cosh),
+    map_float!("tanh", f64::tanh),
+    map_float!("coth", |x| if x == 0.0 { f64::NAN } else { 1.0 / x.tanh() }),
     strict("atan2", 2..=2, |a, _| {
         Ok(Value::Float(float_argument("atan2", &a[0])?.atan2(float_argument("atan2", &a[1])?)))
     }),
-    of_float!("haversin", |x| (1.0 - x.cos()) / 2.0),
-    of_float!("degrees", f64::to_degrees),
-    of_float!("radians", f64::to_radians),
+    map_float!("haversin", |x| (1.0 - x.cos()) / 2.0),
+    map_float!("degrees", f64::to_degrees),
+    map_float!("radians", f64::to_radians),
     strict("isnan", 1..=1, |a, _| Ok(Value::Boolean(float_argument("isNaN", &a[0])?.is_nan()))),
     lenient("pi", 0..=0, |_, _| Ok(Value::Float(consts::PI))),
     lenient("e", 0..=0, |_, _| Ok(Value::Float(consts::E))),
@@ -86,7 +86,7 @@ fn round(x: f64, digits: i64, mode: Option<&str>) -> Result<Value, ExecError> {
     let half = compare_to_half(dropped);
     let is_negative = x.is_sign_negative();
     let is_inexact = dropped.bytes().any(|digit| digit != b'0');
-    let is_away = match mode.map(str::to_ascii_uppercase).as_deref() {
+    let rounds_up = match mode.map(str::to_ascii_uppercase).as_deref() {
         None if digits == 0 => half.is_gt() || half.is_eq() && !is_negative,
         None | Some("HALF_UP") => half.is_ge(),
         Some("HALF_DOWN") => half.is_gt(),
@@ -105,7 +105,7 @@ fn round(x: f64, digits: i64, mode: Option<&str>) -> Result<Value, ExecError> {
             ));
         }
     };
-    if is_away {
+    if rounds_up {
         increment(&mut decimal);
     }
     let rounded = String::from_utf8_lossy(&decimal).parse().unwrap_or(x);

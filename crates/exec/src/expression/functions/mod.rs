@@ -2,8 +2,8 @@
 //!
 //! The compiler looks a function up by its lower-case name; the function is later called with evaluated
 //! arguments. Nearly all functions are *strict*: if an argument is null, the result is null and the
-//! function's body is not called. A function that must not evaluate all its arguments (`coalesce`) is a kind
-//! of expression instead. Functions take the time and random numbers only from the context.
+//! function's body is not called. Short-circuiting functions (`coalesce`) are expression nodes instead.
+//! Functions take the time and random numbers only from the context.
 
 pub mod aggregation;
 pub mod apoc;
@@ -17,7 +17,7 @@ pub mod json;
 mod list;
 mod math;
 mod scalar;
-mod space;
+mod spatial;
 mod string;
 pub(crate) mod sum;
 pub(crate) mod temporal;
@@ -39,13 +39,13 @@ use crate::ExecError;
 pub(crate) use self::entity::ids_in;
 pub use self::entity::{element_id, names_in};
 pub(crate) use self::list::{Range, concatenate, range_of};
-pub use self::space::{crs_name, point as point_from_map};
-pub(crate) use self::string::SplitPieces;
+pub use self::spatial::{crs_name, point as point_from_map};
+pub(crate) use self::string::SplitIter;
 pub use self::temporal::{parse_temporal, zone_offset_at_instant, zone_offset_at_local};
 pub use self::text::{coordinate_texts, excerpt, to_text};
 pub use self::uuids::parse_uuid;
 
-pub(crate) use self::space::point_component;
+pub(crate) use self::spatial::point_component;
 
 type Body = fn(&[Value], &mut Context<'_>) -> Result<Value, ExecError>;
 
@@ -141,7 +141,7 @@ static TABLE: LazyLock<FxHashMap<&'static str, &'static Function>> = LazyLock::n
         list::FUNCTIONS,
         math::FUNCTIONS,
         scalar::FUNCTIONS,
-        space::FUNCTIONS,
+        spatial::FUNCTIONS,
         string::FUNCTIONS,
         temporal::FUNCTIONS,
         validate::FUNCTIONS,
@@ -189,7 +189,7 @@ fn integer_argument(function: &str, value: &Value) -> Result<i64, ExecError> {
 
 /// Returns an integer argument. Floats are accepted and truncated, because some drivers send every number as
 /// a float.
-fn whole_argument(function: &str, value: &Value) -> Result<i64, ExecError> {
+fn truncated_integer(function: &str, value: &Value) -> Result<i64, ExecError> {
     match value {
         Value::Integer(integer) => Ok(*integer),
         // The cast saturates and converts NaN to 0.

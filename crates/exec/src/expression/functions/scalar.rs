@@ -29,8 +29,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
     // Checks an argument of a procedure: returns the value if it has the procedure's declared type. Converts
     // an integer to a float if a float is declared.
     lenient("procedure argument", 4..=4, |a, _| {
-        let [value, Value::String(wanted), procedure, name] = a else { return Ok(Value::Null) };
-        let fits = |value| ValueType::parse(wanted).is_none_or(|wanted| wanted.includes(value));
+        let [value, Value::String(expected), procedure, name] = a else { return Ok(Value::Null) };
+        let fits = |value| ValueType::parse(expected).is_none_or(|expected| expected.includes(value));
         if fits(value) {
             return Ok(value.clone());
         }
@@ -39,7 +39,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
             _ => Err(ExecError::type_error(
                 "InvalidArgumentType",
                 format!(
-                    "{} expected {wanted} for `{}`, got {}",
+                    "{} expected {expected} for `{}`, got {}",
                     plain(procedure),
                     plain(name),
                     value.type_name()
@@ -66,7 +66,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
             return Err(wrong_type("apoc.map.clean", "a Map and two Lists", &Value::from(a.to_vec())));
         };
         context.memory.ensure(value_bytes(&a[0]))?;
-        let is_unwanted = |key: &str, value: &Value| {
+        let is_excluded = |key: &str, value: &Value| {
             value.is_null()
                 || keys.iter().any(|item| matches!(item, Value::String(item) if **item == *key))
                 || values.iter().any(|item| {
@@ -76,7 +76,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let mut clean = Map::new();
         for (key, value) in map.iter() {
             context.check()?;
-            if !is_unwanted(key, value) {
+            if !is_excluded(key, value) {
                 clean.insert(key.clone(), value.clone());
             }
         }
@@ -100,10 +100,10 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(graphs(c)?.into_iter().map(|(name, _)| name).collect::<Vec<_>>().into())
     }),
     strict("graph.propertiesbyname", 1..=1, |a, c| {
-        let wanted = string_argument("graph.propertiesByName", &a[0])?.to_lowercase();
-        let is_match = |name: &Value| matches!(name, Value::String(name) if **name == *wanted);
+        let expected = string_argument("graph.propertiesByName", &a[0])?.to_lowercase();
+        let is_match = |name: &Value| matches!(name, Value::String(name) if **name == *expected);
         let found = graphs(c)?.into_iter().find(|(name, _)| is_match(name));
-        found.map(|(_, properties)| properties).ok_or_else(|| ExecError::graph_not_found(&wanted))
+        found.map(|(_, properties)| properties).ok_or_else(|| ExecError::graph_not_found(&expected))
     }),
     strict("db.namefromelementid", 1..=1, |a, c| {
         let id = string_argument("db.nameFromElementId", &a[0])?;
@@ -126,7 +126,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
 fn graphs(context: &Context<'_>) -> Result<Vec<(Value, Value)>, ExecError> {
     let constituents = context.caller.resources.constituents.as_ref();
     let graphs = constituents
-        .ok_or_else(|| ExecError::only_on_composite("Listing graphs"))?
+        .ok_or_else(|| ExecError::requires_composite("Listing graphs"))?
         .list(context.caller.security);
     Ok(graphs.into_iter().map(|(name, properties)| (Value::String(name), Value::Map(properties))).collect())
 }
@@ -158,7 +158,7 @@ const TYPE_ORDER: [&str; 20] = [
 /// Returns the position of a type in `TYPE_ORDER`.
 fn type_position(text: &str) -> usize {
     let name = text.split(['<', '>', '|']).next().unwrap_or(text).trim_end().trim_end_matches(" NOT NULL");
-    TYPE_ORDER.iter().position(|known| *known == name).unwrap_or(TYPE_ORDER.len())
+    TYPE_ORDER.iter().position(|candidate| *candidate == name).unwrap_or(TYPE_ORDER.len())
 }
 
 /// Returns the most precise type of a value, as `valueType` writes it.

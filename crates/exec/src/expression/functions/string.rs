@@ -9,10 +9,10 @@ use smallvec::{SmallVec, smallvec};
 use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::char::is_combining_mark;
 
-use super::{Function, strict, string_argument, whole_argument, wrong_type};
+use super::{Function, strict, string_argument, truncated_integer, wrong_type};
 use crate::ExecError;
 use crate::expression::Context;
-use crate::limits::QUICK_OPERAND_LENGTH_MAX;
+use crate::limits::INLINE_OPERAND_LENGTH_MAX;
 
 pub(super) static FUNCTIONS: &[Function] = &[
     strict("tolower", 1..=1, |a, _| string_argument("toLower", &a[0]).map(lower_case)),
@@ -39,11 +39,11 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("replace", 3..=4, replace),
     strict("split", 2..=2, split),
     strict("normalize", 1..=2, |a, c| {
-        normal(string_argument("normalize", &a[0])?, a.get(1), c).map(Value::from)
+        normalize(string_argument("normalize", &a[0])?, a.get(1), c).map(Value::from)
     }),
     // The operator IS NORMALIZED. The result is null if the value is not a string.
     strict("is normalized", 2..=2, |a, c| match &a[0] {
-        Value::String(text) => Ok(Value::Boolean(normal(text, a.get(1), c)? == **text)),
+        Value::String(text) => Ok(Value::Boolean(normalize(text, a.get(1), c)? == **text)),
         _ => Ok(Value::Null),
     }),
 ];
@@ -67,13 +67,13 @@ fn with_case(text: &str, change_ascii: fn(&mut str), convert: fn(&str) -> String
 }
 
 /// Applies a Unicode normalization form, NFC by default.
-fn normal(text: &str, form: Option<&Value>, context: &Context<'_>) -> Result<String, ExecError> {
+fn normalize(text: &str, form: Option<&Value>, context: &Context<'_>) -> Result<String, ExecError> {
     // The library buffers a whole run of combining marks, and one character can become eighteen.
     context.memory.ensure(text.chars().filter(|c| is_combining_mark(*c)).count() * 48)?;
     let collect = |characters: &mut dyn Iterator<Item = char>| {
         let mut result = String::new();
         for (at, character) in characters.enumerate() {
-            if (at + 1).is_multiple_of(QUICK_OPERAND_LENGTH_MAX) {
+            if (at + 1).is_multiple_of(INLINE_OPERAND_LENGTH_MAX) {
                 context.check()?;
             }
             result.push(character);
@@ -106,7 +106,7 @@ fn byte_at(text: &str, position: usize) -> usize {
 
 /// Returns a number of code points. A negative number is an error.
 fn count(function: &str, value: &Value) -> Result<usize, ExecError> {
-    usize::try_from(whole_argument(function, value)?).map_err(|_| {
+    usize::try_from(truncated_integer(function, value)?).map_err(|_| {
         ExecError::argument_error(
             "NumberOutOfRange",
             format!("{function}() does not accept a negative position or length"),
@@ -130,51 +130,51 @@ fn copy_of(part: &str, context: &Context<'_>) -> Result<Value, ExecError> {
 /// Trims whitespace, or the characters in the second argument, from either end of a string.
 fn trim(function: &str, arguments: &[Value], start: bool, end: bool) -> Result<Value, ExecError> {
     let mut text = string_argument(function, &arguments[0])?;
-    let unwanted = arguments.get(1).map(|characters| string_argument(function, characters)).transpose()?;
-    let unwanted: Option<FxHashSet<char>> = unwanted.map(|text| text.chars().collect());
-    let is_unwanted =
-        |c: char| unwanted.as_ref().map_or(is_java_whitespace(c), |unwanted| unwanted.contains(&c));
+    let excluded = arguments.get(1).map(|characters| string_argument(function, characters)).transpose()?;
+    let excluded: Option<FxHashSet<char>> = excluded.map(|text| text.chars().collect());
+    let is_excluded =
+        |c: char| excluded.as_ref().map_or(is_java_whitespace(c), |excluded| excluded.contains(&c));
     if start {
-        text = text.trim_start_matches(is_unwanted);
+        text = text.trim_start_matches(is_excluded);
     }
     if end {
-        text = text.trim_end_matches(is_unwanted);
+        text = text.trim_end_matches(is_excluded);
     }
     Ok(Value::from(text))
 }
 
 fn replace(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
     let text = string_argument("replace", &arguments[0])?;
-    let (search, by) =
+    let (search, replacement) =
         (string_argument("replace", &arguments[1])?, string_argument("replace", &arguments[2])?);
     let limit = arguments.get(3).map(|limit| count("replace", limit)).transpose()?.unwrap_or(usize::MAX);
     let found = text.matches(search).take(limit).count();
-    let bytes = (text.len() - found * search.len()).saturating_add(found.saturating_mul(by.len()));
+    let bytes = (text.len() - found * search.len()).saturating_add(found.saturating_mul(replacement.len()));
     context.memory.ensure_string(bytes)?;
-    Ok(Value::from(text.replacen(search, by, limit)))
+    Ok(Value::from(text.replacen(search, replacement, limit)))
 }
 
 /// An iterator that splits a string on one ASCII character.
-pub(crate) struct SplitPieces {
+pub(crate) struct SplitIter {
     text: Arc<str>,
     delimiter: u8,
     /// The start of the next part, or past the end when exhausted.
     start: usize,
 }
 
-impl SplitPieces {
+impl SplitIter {
     pub(crate) fn new(text: Arc<str>, delimiter: u8) -> Self {
         debug_assert!(delimiter.is_ascii(), "any other byte is a part of a character");
-        SplitPieces { text, delimiter, start: 0 }
+        SplitIter { text, delimiter, start: 0 }
     }
 
-    pub(crate) fn left(&self) -> usize {
+    pub(crate) fn remaining(&self) -> usize {
         let rest = self.text.as_bytes().get(self.start..);
         rest.map_or(0, |rest| rest.iter().filter(|byte| **byte == self.delimiter).count() + 1)
     }
 }
 
-impl Iterator for SplitPieces {
+impl Iterator for SplitIter {
     type Item = Value;
 
     #[inline]
@@ -197,9 +197,9 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
     let delimiters: SmallVec<[&str; 1]> = match &arguments[1] {
         Value::String(delimiter) => smallvec![&**delimiter],
         Value::List(items) => {
-            let present = items.iter().filter(|item| !item.is_null());
+            let non_null = items.iter().filter(|item| !item.is_null());
             let strings: SmallVec<_> =
-                present.map(|item| string_argument("split", item)).collect::<Result<_, ExecError>>()?;
+                non_null.map(|item| string_argument("split", item)).collect::<Result<_, ExecError>>()?;
             if strings.len() < items.len() {
                 return Ok(Value::Null);
             }
@@ -214,10 +214,10 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
         context.memory.ensure_list(2 * text.len())?;
     }
     if let [delimiter] = delimiters[..]
-        && let ([byte], Value::String(whole)) = (delimiter.as_bytes(), &arguments[0])
+        && let ([byte], Value::String(source)) = (delimiter.as_bytes(), &arguments[0])
     {
-        let parts = SplitPieces::new(Arc::clone(whole), *byte);
-        let mut list = Vec::with_capacity(parts.left());
+        let parts = SplitIter::new(Arc::clone(source), *byte);
+        let mut list = Vec::with_capacity(parts.remaining());
         list.extend(parts);
         return Ok(Value::from(list));
     }
@@ -234,7 +234,7 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
         (delimiters.iter().map(|delimiter| 1 + delimiter.len()).sum::<usize>(), 0);
     while let Some(c) = text[at..].chars().next() {
         compared_bytes += step_bytes;
-        if compared_bytes > QUICK_OPERAND_LENGTH_MAX {
+        if compared_bytes > INLINE_OPERAND_LENGTH_MAX {
             context.check()?;
             compared_bytes = 0;
         }

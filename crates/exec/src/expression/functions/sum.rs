@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use samyama_graph::{Duration, Value};
 
-use super::aggregation::not_aggregated;
+use super::aggregation::aggregate_type_error;
 use super::temporal;
 use crate::ExecError;
 use crate::plan::BinaryOperator;
@@ -31,7 +31,7 @@ impl Sum {
     }
 
     /// Merges an integer-only partial sum.
-    pub(crate) fn add_integers_of(&mut self, other: &Sum) {
+    pub(crate) fn merge_integers(&mut self, other: &Sum) {
         self.add_integers(other.integers, other.numbers);
     }
 
@@ -48,10 +48,10 @@ impl Sum {
             (Value::Duration(duration), None) if self.numbers == 0 => {
                 self.durations = Some(Box::new((**duration, 1)))
             }
-            (Value::Duration(duration), Some(own)) => {
-                **own = (temporal::add_durations(&own.0, duration)?, own.1 + 1)
+            (Value::Duration(duration), Some(total)) => {
+                **total = (temporal::add_durations(&total.0, duration)?, total.1 + 1)
             }
-            (other, _) => return Err(not_aggregated(function, other)),
+            (other, _) => return Err(aggregate_type_error(function, other)),
         }
         Ok(())
     }
@@ -66,7 +66,7 @@ impl Sum {
     pub(crate) fn total(self) -> Result<Value, ExecError> {
         if let Some(durations) = self.durations {
             let total = Value::Duration(Arc::new(durations.0));
-            return if self.numbers == 0 { Ok(total) } else { Err(not_aggregated("sum", &total)) };
+            return if self.numbers == 0 { Ok(total) } else { Err(aggregate_type_error("sum", &total)) };
         }
         if self.floats.is_some() {
             return Ok(Value::Float(self.as_float()));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use samyama_graph::{CoordinateType, Copied, Point, TypedVector, Value};
 
-use super::space::crs_name;
+use super::spatial::crs_name;
 use super::temporal;
 
 const EXCERPT_BYTES: usize = 1_000;
@@ -28,8 +28,8 @@ pub fn to_text(value: &Value) -> String {
 
 /// Returns whether the value or its [`to_text`] form equals `text`. Formatting stops soon after that length.
 pub(crate) fn has_text(value: &Value, text: &str) -> bool {
-    if let Value::String(own) = value {
-        return **own == *text;
+    if let Value::String(string) = value {
+        return **string == *text;
     }
     let mut out = String::new();
     write(value, &mut out, text.len() + 1);
@@ -54,7 +54,7 @@ fn write(value: &Value, out: &mut String, bytes_max: usize) {
         Value::Boolean(b) => out.push_str(if *b { "true" } else { "false" }),
         Value::Integer(i) => out.push_str(&i.to_string()),
         Value::Float(f) => out.push_str(&float(*f)),
-        Value::String(text) => quoted(&text[..text.ceil_char_boundary(bytes_max)], out),
+        Value::String(text) => write_quoted(&text[..text.ceil_char_boundary(bytes_max)], out),
         Value::Bytes(bytes) => {
             out.push_str("0x");
             bytes.iter().take(bytes_max).for_each(|byte| out.push_str(&format!("{byte:02x}")));
@@ -116,7 +116,7 @@ fn write(value: &Value, out: &mut String, bytes_max: usize) {
     }
 }
 
-fn quoted(text: &str, out: &mut String) {
+fn write_quoted(text: &str, out: &mut String) {
     out.push('\'');
     for c in text.chars() {
         match c {
@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn floats_are_short_and_look_like_floats() {
+    fn floats_use_the_shortest_form() {
         let table = [
             (0.0, "0.0"),
             (-0.0, "-0.0"),

@@ -36,8 +36,8 @@ pub fn validate(what: &str, name: &str, arguments: &[Value]) -> Result<(), ExecE
     Err(ExecError::call_failed(what, name, &format_message(message, parameters)))
 }
 
-/// Replaces `%s`, `%d`, `%b` and `%f` in a message by the parameters, in order. A placeholder without a
-/// parameter stays as it is.
+/// Replaces `%s`, `%d`, `%b` and `%f` in a message with the parameters, in order. A placeholder without a
+/// parameter is left unchanged.
 fn format_message(message: &str, parameters: &[Value]) -> String {
     let mut text = String::new();
     let mut parameters = parameters.iter();

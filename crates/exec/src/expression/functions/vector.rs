@@ -56,7 +56,7 @@ fn construct(a: &[Value]) -> Result<Value, ExecError> {
     }
     let numbers = match &a[0] {
         Value::List(items) => items,
-        Value::String(text) => &numbers_in(text)?,
+        Value::String(text) => &parse_numbers(text)?,
         other => return Err(wrong_type("vector", "a List of numbers or a String", other)),
     };
     if numbers.len() as i64 != dimension {
@@ -71,14 +71,15 @@ fn construct(a: &[Value]) -> Result<Value, ExecError> {
 }
 
 /// Parses a string such as `[1, 2.5e1]`, stopping once it exceeds the maximum dimension.
-fn numbers_in(text: &str) -> Result<Vec<Value>, ExecError> {
-    let wrong = || {
+fn parse_numbers(text: &str) -> Result<Vec<Value>, ExecError> {
+    let invalid = || {
         let message = format!("vector() expected a list of numbers such as '[1, 2.5]', got '{text:.80}'");
         ExecError::type_error("InvalidArgumentValue", message)
     };
-    let inside = text.trim().strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).ok_or_else(wrong)?;
+    let inside = text.trim().strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).ok_or_else(invalid)?;
     let float = |text: &str| text.parse().ok().filter(|float: &f64| float.is_finite()).map(Value::Float);
-    let number = |text: &str| text.parse().ok().map(Value::Integer).or_else(|| float(text)).ok_or_else(wrong);
+    let number =
+        |text: &str| text.parse().ok().map(Value::Integer).or_else(|| float(text)).ok_or_else(invalid);
     inside.split(',').take(VECTOR_DIMENSIONS.end() + 1).map(str::trim).map(number).collect()
 }
 

@@ -10,7 +10,7 @@ use rustc_hash::FxHashSet;
 use samyama_graph::{Direction, Map};
 
 use super::aggregation::{Aggregate, Aggregation};
-use super::apply::{Apply, Keep};
+use super::apply::{Apply, ApplyMode};
 use super::expand::Expand;
 use super::function_call::FunctionCall;
 use super::join::{Join, JoinKeys};
@@ -39,8 +39,8 @@ pub(crate) struct OperatorBuilder<'p> {
     subplans: Vec<Option<Box<dyn RowSubplan>>>,
     /// The number of the next operator, if the rows, hits and time of each operator are measured.
     number: Option<usize>,
-    /// An operator that the column runtime runs. An Argument takes its place.
-    fed: Option<&'p Plan>,
+    /// An operator executed by the column runtime, and replaced here with an Argument.
+    external_input: Option<&'p Plan>,
     /// Whether scans get the conditions of their filters, for the read set.
     records_conditions: bool,
     /// The conditions for the scan below the filters that are being built.
@@ -58,11 +58,19 @@ fn slots(list: &[u32]) -> Vec<usize> {
 impl<'p> OperatorBuilder<'p> {
     fn new(parameters: &'p Parameters, records_conditions: bool) -> Self {
         let (tokens, subplans, conditions) = Default::default();
-        Self { tokens, parameters, subplans, number: None, fed: None, records_conditions, conditions }
+        Self {
+            tokens,
+            parameters,
+            subplans,
+            number: None,
+            external_input: None,
+            records_conditions,
+            conditions,
+        }
     }
 
-    /// Calls `work` with a builder whose tokens and subplans are those of the context.
-    pub(crate) fn within<T>(
+    /// Calls `work` with a builder that uses the context's tokens and subplans.
+    pub(crate) fn with_context<T>(
         context: &mut Context<'p>,
         number: Option<usize>,
         work: impl FnOnce(&mut Self) -> T,
@@ -96,10 +104,10 @@ impl<'p> OperatorBuilder<'p> {
         input: Option<&'p Plan>,
         needed: SlotSet,
     ) -> Result<Source, ExecError> {
-        self.fed = input;
+        self.external_input = input;
         match operator {
             Plan::VarLengthExpand(o) => self.var_length(o, needed.has(o.relationships)),
-            _ => self.build_bare(operator),
+            _ => self.build_unprofiled(operator),
         }
     }
 
@@ -131,11 +139,11 @@ impl<'p> OperatorBuilder<'p> {
     }
 
     fn run_on_graph(&mut self, o: &plan::RunOnGraph) -> Result<Source, ExecError> {
-        let given = o.parameters.iter().filter_map(|name| {
+        let supplied = o.parameters.iter().filter_map(|name| {
             self.parameters.named.get(name).map(|value| (Arc::clone(name), value.clone()))
         });
         let template = GraphQueryTemplate {
-            parameters: Arc::new(Map::from_pairs(given)),
+            parameters: Arc::new(Map::from_pairs(supplied)),
             text: with_literals(&o.text, self.parameters)?,
             graph: self.compile(&o.graph)?,
             by_element_id: o.by_element_id,
@@ -162,18 +170,18 @@ impl<'p> OperatorBuilder<'p> {
     /// Builds an operator and its subtree.
     pub(crate) fn build(&mut self, operator: &Plan) -> Result<Source, ExecError> {
         let number = self.number;
-        if self.fed.is_some_and(|fed| std::ptr::eq(fed, operator)) {
+        if self.external_input.is_some_and(|external_input| std::ptr::eq(external_input, operator)) {
             self.number = number.map(|number| number + operator.size());
-            return Ok(Box::new(Argument { is_given: false }));
+            return Ok(Box::new(Argument { is_emitted: false }));
         }
         self.number = number.map(|number| number + 1);
-        let source = self.build_bare(operator)?;
+        let source = self.build_unprofiled(operator)?;
         Ok(if let Some(number) = number { Box::new(Profiled { number, source }) } else { source })
     }
 
-    fn build_bare(&mut self, operator: &Plan) -> Result<Source, ExecError> {
+    fn build_unprofiled(&mut self, operator: &Plan) -> Result<Source, ExecError> {
         Ok(match operator {
-            Plan::Argument(_) => Box::new(Argument { is_given: false }),
+            Plan::Argument(_) => Box::new(Argument { is_emitted: false }),
             Plan::AllNodesScan(o) => self.node_scan(&o.input, o.slot, None, o.ids.as_ref())?,
             Plan::NodeByLabelScan(o) => self.node_scan(&o.input, o.slot, Some(&o.label), o.ids.as_ref())?,
             Plan::NodeByIdSeek(o) => {
@@ -269,8 +277,8 @@ impl<'p> OperatorBuilder<'p> {
             Plan::Limit(o) => Box::new(Limit {
                 count: self.compile(&o.count)?,
                 exhaust: o.exhaust,
-                left: None,
-                kept: Default::default(),
+                remaining: None,
+                buffered: Default::default(),
                 input: self.build(&o.input)?,
             }),
             Plan::Unwind(o) => Box::new(Unwind {
@@ -285,9 +293,9 @@ impl<'p> OperatorBuilder<'p> {
                 let mappings = o.mappings.iter().map(|mapping| slots(mapping)).collect();
                 Box::new(Union { inputs: inputs?, mappings, slots: slots(&o.slots), at: 0 })
             }
-            Plan::Apply(o) => self.apply(&o.input, &o.right, Keep::Rows)?,
-            Plan::SemiApply(o) => self.apply(&o.input, &o.right, Keep::If(!o.anti))?,
-            Plan::OptionalApply(o) => self.apply(&o.input, &o.right, Keep::OrNulls(slots(&o.slots)))?,
+            Plan::Apply(o) => self.apply(&o.input, &o.right, ApplyMode::Rows)?,
+            Plan::SemiApply(o) => self.apply(&o.input, &o.right, ApplyMode::Semi(!o.anti))?,
+            Plan::OptionalApply(o) => self.apply(&o.input, &o.right, ApplyMode::Optional(slots(&o.slots)))?,
             Plan::CartesianProduct(o) => {
                 self.join(&o.input, &o.right, slots(&o.right_slots), JoinKeys::default())?
             }
@@ -299,7 +307,7 @@ impl<'p> OperatorBuilder<'p> {
                 self.join(&o.input, &o.right, slots(&o.right_slots), keys)?
             }
             Plan::Eager(o) => Box::new(Eager {
-                buffer: Buffer::without(slots(&o.dead)),
+                buffer: Buffer::new(slots(&o.dead)),
                 is_full: false,
                 input: self.build(&o.input)?,
             }),
@@ -365,8 +373,8 @@ impl<'p> OperatorBuilder<'p> {
         }))
     }
 
-    fn apply(&mut self, input: &Plan, right: &Plan, keep: Keep) -> Result<Source, ExecError> {
-        Ok(Box::new(Apply { input: self.build(input)?, right: self.build(right)?, keep, is_open: false }))
+    fn apply(&mut self, input: &Plan, right: &Plan, mode: ApplyMode) -> Result<Source, ExecError> {
+        Ok(Box::new(Apply { input: self.build(input)?, right: self.build(right)?, mode, is_open: false }))
     }
 
     fn join(
@@ -380,8 +388,7 @@ impl<'p> OperatorBuilder<'p> {
     }
 }
 
-/// Measures an operator. The measurements include everything below the operator; `crate::profile`
-/// subtracts those of its children.
+/// Profiles an operator and its subtree. `crate::profile` subtracts the children's measurements.
 struct Profiled {
     number: usize,
     source: Source,
@@ -397,7 +404,7 @@ impl RowOperator for Profiled {
         row: &mut [samyama_graph::Value],
         context: &mut Context<'_>,
     ) -> Result<bool, ExecError> {
-        context.measure(self.number, |context| self.source.next(row, context), |there| u64::from(*there))
+        context.measure(self.number, |context| self.source.next(row, context), |has_row| u64::from(*has_row))
     }
 
     fn count(

@@ -15,7 +15,7 @@ use crate::reads::conditions::{ScanCondition, scan_conditions};
 impl OperatorBuilder<'_> {
     /// Compiles the conditions of a chain of filters for the node scan below it.
     pub(super) fn collect_conditions(&mut self, filter: &Plan) -> Result<(), ExecError> {
-        if self.records_conditions && self.fed.is_none() && self.conditions.is_empty() {
+        if self.records_conditions && self.external_input.is_none() && self.conditions.is_empty() {
             for ScanCondition { key, kind, value } in scan_conditions(filter) {
                 let value = self.compile(value)?;
                 self.conditions.push(ScanCondition { key, kind, value });

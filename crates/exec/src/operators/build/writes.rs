@@ -38,7 +38,7 @@ impl OperatorBuilder<'_> {
             Plan::Delete(o) => Box::new(Delete {
                 targets: self.compile_all(&o.targets)?,
                 detach: o.detach,
-                buffer: Buffer::without(slots(&o.dead)),
+                buffer: Buffer::new(slots(&o.dead)),
                 is_done: false,
                 input: self.build(&o.input)?,
             }),

@@ -18,7 +18,7 @@ pub(super) struct DiskTable {
     codec: RecordCodec,
     /// The hash of the last record of each block.
     last_hashes: Vec<i64>,
-    wanted: i64,
+    probe_hash: i64,
     next_block: usize,
     /// The block that is being read, and the position in it.
     block: Vec<u8>,
@@ -60,14 +60,14 @@ impl DiskTableWriter {
         }
         file.write(&block)?;
         last_hashes.push(i64::MAX);
-        Ok(DiskTable { file, codec, last_hashes, wanted: 0, next_block: 0, block, at: 0, record })
+        Ok(DiskTable { file, codec, last_hashes, probe_hash: 0, next_block: 0, block, at: 0, record })
     }
 }
 
 impl DiskTable {
     pub(super) fn seek(&mut self, hash: u64) {
-        self.wanted = hash.cast_signed();
-        self.next_block = self.last_hashes.partition_point(|last| *last < self.wanted);
+        self.probe_hash = hash.cast_signed();
+        self.next_block = self.last_hashes.partition_point(|last| *last < self.probe_hash);
         self.at = self.block.len();
     }
 
@@ -79,10 +79,10 @@ impl DiskTable {
             {
                 self.at = self.block.len() - rest.len() + usize::from_ne_bytes(*length);
                 let hash = i64::from_ne_bytes(*hash);
-                if hash > self.wanted {
+                if hash > self.probe_hash {
                     return Ok(None);
                 }
-                if hash == self.wanted {
+                if hash == self.probe_hash {
                     self.codec.decode(&mut self.record, &mut rest)?;
                     return Ok(Some(&self.record));
                 }

@@ -16,7 +16,7 @@ use crate::expression::{Context, Expression};
 use crate::operators::walk::{Hop, TraversalStep, Walk};
 
 /// A bitmask of satisfied conditions.
-type Satisfied = u8;
+type ConditionMask = u8;
 
 /// Maximum number of conditions that the search considers. The filter above this operator checks
 /// all of them in any case.
@@ -38,7 +38,7 @@ impl HopConditions<'_> {
     }
 
     /// Returns the set of all these conditions.
-    fn all(&self) -> Satisfied {
+    fn all(&self) -> ConditionMask {
         (1 << self.conditions().len()) - 1
     }
 }
@@ -54,9 +54,9 @@ pub(crate) struct PathEnumerator {
     /// Whether there may be paths that are longer than `length`.
     has_more: bool,
     /// The distance from a node to the end, for each set of conditions satisfied along the route.
-    distances: FxHashMap<(NodeId, Satisfied), u64>,
+    distances: FxHashMap<(NodeId, ConditionMask), u64>,
     /// The conditions that each relationship satisfies. None if the relationship is not allowed.
-    known: FxHashMap<RelationshipId, Option<Satisfied>>,
+    cache: FxHashMap<RelationshipId, Option<ConditionMask>>,
     /// The relationships of the current path.
     trail: Vec<RelationshipId>,
     frames: Vec<Frame>,
@@ -66,7 +66,7 @@ pub(crate) struct PathEnumerator {
 struct Frame {
     steps: Vec<TraversalStep>,
     at: usize,
-    satisfied: Satisfied,
+    satisfied: ConditionMask,
 }
 
 impl PathEnumerator {
@@ -80,7 +80,7 @@ impl PathEnumerator {
             max,
             has_more: true,
             distances: FxHashMap::default(),
-            known: FxHashMap::default(),
+            cache: FxHashMap::default(),
             trail: Vec::new(),
             frames: Vec::new(),
         }
@@ -117,11 +117,13 @@ impl PathEnumerator {
             if self.trail.contains(&step.relationship) {
                 continue;
             }
-            let Some(more) = self.satisfied_by(step.relationship, requested, row, context)? else { continue };
-            let satisfied = before | more;
-            let Some(left) = self.distance(step.neighbor, satisfied, requested.all()) else { continue };
+            let Some(added) = self.satisfied_by(step.relationship, requested, row, context)? else {
+                continue;
+            };
+            let satisfied = before | added;
+            let Some(remaining) = self.distance(step.neighbor, satisfied, requested.all()) else { continue };
             let walked = self.trail.len() as u64 + 1;
-            if walked + left > self.length {
+            if walked + remaining > self.length {
                 self.has_more = true;
             } else if walked == self.length {
                 self.has_more = true;
@@ -147,17 +149,17 @@ impl PathEnumerator {
         true
     }
 
-    fn push_frame(&mut self, from: NodeId, satisfied: Satisfied, context: &mut Context<'_>) {
+    fn push_frame(&mut self, from: NodeId, satisfied: ConditionMask, context: &mut Context<'_>) {
         let mut steps = Vec::new();
         self.walk.steps_from(from, context, &mut steps);
         self.frames.push(Frame { steps, at: 0, satisfied });
     }
 
     /// Returns the shortest distance from a node to the end that satisfies all remaining conditions.
-    fn distance(&self, node: NodeId, satisfied: Satisfied, all: Satisfied) -> Option<u64> {
+    fn distance(&self, node: NodeId, satisfied: ConditionMask, all: ConditionMask) -> Option<u64> {
         (0..=all)
-            .filter(|en_route| satisfied | en_route == all)
-            .filter_map(|en_route| self.distances.get(&(node, en_route)).copied())
+            .filter(|along_path| satisfied | along_path == all)
+            .filter_map(|along_path| self.distances.get(&(node, along_path)).copied())
             .min()
     }
 
@@ -168,19 +170,19 @@ impl PathEnumerator {
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<(), ExecError> {
-        let back = self.walk.reversed();
+        let backward = self.walk.reversed();
         self.distances.insert((self.to, 0), 0);
         let (mut layer, mut next, mut steps) = (vec![(self.to, 0)], Vec::new(), Vec::new());
         for distance in 1..=self.max {
             for (node, satisfied) in layer.drain(..) {
                 steps.clear();
-                back.steps_from(node, context, &mut steps);
+                backward.steps_from(node, context, &mut steps);
                 for step in &steps {
                     context.step()?;
-                    let Some(more) = self.satisfied_by(step.relationship, requested, row, context)? else {
+                    let Some(added) = self.satisfied_by(step.relationship, requested, row, context)? else {
                         continue;
                     };
-                    let reached = (step.neighbor, satisfied | more);
+                    let reached = (step.neighbor, satisfied | added);
                     if let Entry::Vacant(entry) = self.distances.entry(reached) {
                         context.memory.track()?;
                         entry.insert(distance);
@@ -203,9 +205,9 @@ impl PathEnumerator {
         requested: &HopConditions<'_>,
         row: &mut [Value],
         context: &mut Context<'_>,
-    ) -> Result<Option<Satisfied>, ExecError> {
-        if let Some(known) = self.known.get(&relationship) {
-            return Ok(*known);
+    ) -> Result<Option<ConditionMask>, ExecError> {
+        if let Some(cache) = self.cache.get(&relationship) {
+            return Ok(*cache);
         }
         let found = if Hop::allows(requested.hop, relationship, row, context)? {
             // `Hop::allows` has written the relationship to its slot.
@@ -218,7 +220,7 @@ impl PathEnumerator {
             None
         };
         context.memory.track()?;
-        self.known.insert(relationship, found);
+        self.cache.insert(relationship, found);
         Ok(found)
     }
 }

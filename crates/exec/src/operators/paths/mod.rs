@@ -2,7 +2,7 @@
 
 pub(crate) mod bound;
 pub(crate) mod enumerator;
-pub(crate) mod reach;
+pub(crate) mod reachability;
 pub(crate) mod repeat;
 pub(crate) mod select;
 pub(crate) mod shortest;

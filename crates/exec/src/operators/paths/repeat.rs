@@ -53,7 +53,7 @@ struct Repetition {
 }
 
 impl RepeatSearch {
-    /// Makes the current path end with the next repetition. Returns its node and its number.
+    /// Extends the current path with the next repetition. Returns its node and number.
     fn advance(&mut self, mode: PathMode) -> Option<(NodeId, u64)> {
         let next = self.waiting.pop()?;
         if mode == PathMode::Acyclic {
@@ -121,11 +121,11 @@ impl RowOperator for Repeat {
                 context.step()?;
                 // `extend` runs the body, which writes to the shared row. So `to` is read before that, and
                 // the results are written afterwards.
-                let wanted = if self.into { node_at(self.to, row)? } else { None };
+                let target = if self.into { node_at(self.to, row)? } else { None };
                 if rounds < self.max {
                     self.extend(node, rounds, row, context)?;
                 }
-                if rounds < self.min || (self.into && wanted != Some(node)) {
+                if rounds < self.min || (self.into && target != Some(node)) {
                     continue;
                 }
                 context.record_read(|| Read::Node(node));

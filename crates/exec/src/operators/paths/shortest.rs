@@ -121,13 +121,13 @@ impl MeetingPaths {
             path.reverse();
             let mut node = middle;
             while node != side.root {
-                let (ways, choice) =
+                let (predecessors, choice) =
                     (&side.reached[&node].1, self.choices.get(path.len()).copied().unwrap_or(0));
-                if choice + 1 < ways.len() {
+                if choice + 1 < predecessors.len() {
                     last_fork = Some(path.len());
                 }
-                path.push(ways[choice].0);
-                node = ways[choice].1;
+                path.push(predecessors[choice].0);
+                node = predecessors[choice].1;
             }
         }
         self.choices.resize(last_fork.map_or(0, |at| at + 1), 0);
@@ -139,7 +139,7 @@ impl MeetingPaths {
     }
 }
 
-/// What `grow` needs to know besides the two sides.
+/// Search parameters shared by both frontiers.
 struct ShortestSearch<'a> {
     /// The maximum path length.
     bound: u64,
@@ -218,11 +218,11 @@ impl SearchFrontier {
         if self.layer.len().max(other.layer.len()) > MEASURED_NODES_MAX {
             return self.layer.len() <= other.layer.len();
         }
-        let [own, others] = [self, other].map(|side| {
+        let [current, others] = [self, other].map(|side| {
             let sides = side.walk.sides(context);
             side.layer.iter().map(|node| sides.entries(context.graph(), *node)).sum::<u64>()
         });
-        own <= others
+        current <= others
     }
 }
 

@@ -1,10 +1,10 @@
 //! Paths of variable length. Usually this returns every path of `min` to `max` relationships in which no
 //! relationship occurs twice, by a depth-first search. If the query uses only the last nodes of the paths, a
-//! breadth-first search returns each reachable node once (see `reach.rs`).
+//! breadth-first search returns each reachable node once (see `reachability.rs`).
 
 use samyama_graph::{NodeId, Value};
 
-use super::reach::Reach;
+use super::reachability::ReachabilitySearch;
 use super::trail::{Trail, length_max};
 use crate::expression::{Context, Expression};
 use crate::operators::walk::{Hop, TraversalStep, Walk, is_used, node_at};
@@ -62,7 +62,7 @@ impl VarLength {
         self.search.clear();
         self.search.max = length_max(self.max, &self.longest, row, context)?;
         if self.distinct_ends && self.min <= 1 {
-            let reach = Reach {
+            let reach = ReachabilitySearch {
                 walk: &self.walk,
                 min: self.min,
                 max: self.search.max,
@@ -107,9 +107,9 @@ impl VarLength {
                 continue;
             };
             self.search.steps.pop();
-            let again = self.search.trail.contains(step.relationship)
+            let repeated = self.search.trail.contains(step.relationship)
                 || (!self.exclude.is_empty() && is_used(step.relationship, &self.exclude, row));
-            if again || !Hop::allows(&self.hop, step.relationship, row, context)? {
+            if repeated || !Hop::allows(&self.hop, step.relationship, row, context)? {
                 continue;
             }
             self.search.trail.push(step.relationship);

@@ -42,13 +42,13 @@ impl CountStore {
         }
         let types = self.types.resolve(context);
         let graph = context.graph();
-        let of_type = |type_id| match &self.end {
+        let count_type = |type_id| match &self.end {
             Some((name, side)) => {
                 graph.label(name).map_or(0, |label| graph.pattern_count(label, *side, type_id))
             }
             None => type_id.map_or_else(|| graph.relationship_count(), |type_id| graph.type_count(type_id)),
         };
-        types.into_iter().map(|type_id| context.check_if_ticked().map(|()| of_type(type_id))).sum()
+        types.into_iter().map(|type_id| context.check_if_ticked().map(|()| count_type(type_id))).sum()
     }
 }
 

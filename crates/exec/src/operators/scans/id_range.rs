@@ -40,7 +40,7 @@ impl IdRange {
 
     /// Truncates an ascending id list to the range. Returns `next`, the scan's resume position, if it is in
     /// range.
-    pub(crate) fn cut<T: Copy>(self, ids: &mut Vec<T>, next: Option<T>, number: fn(T) -> u64) -> Option<T> {
+    pub(crate) fn clip<T: Copy>(self, ids: &mut Vec<T>, next: Option<T>, number: fn(T) -> u64) -> Option<T> {
         ids.truncate(ids.partition_point(|id| number(*id) <= self.last));
         next.filter(|id| number(*id) <= self.last)
     }

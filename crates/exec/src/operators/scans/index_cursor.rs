@@ -150,7 +150,7 @@ impl Target {
             let mut values = self.values(graph, id);
             // Several ranges are the sorted values of an IN.
             let at = ranges.partition_point(|range| {
-                range.equal.first().is_some_and(|wanted| order(wanted, &values[0]).is_lt())
+                range.equal.first().is_some_and(|expected| order(expected, &values[0]).is_lt())
             });
             if ranges.get(at).is_some_and(|range| satisfies(&values, range)) {
                 found.push((values.swap_remove(0), id));

@@ -1,6 +1,6 @@
 //! Prefetches what the next elements of an UNWIND will need. It changes no result and counts no database hits.
 //!
-//! Data is mostly loaded by statements such as `UNWIND $rows AS row MATCH (a:Person {id: row.a}), (b:Person
+//! Bulk loads typically use statements such as `UNWIND $rows AS row MATCH (a:Person {id: row.a}), (b:Person
 //! {id: row.b}) CREATE (a)-[:KNOWS]->(b)`. In a large graph, each row incurs cache misses on the index, both
 //! nodes and their adjacency lists. The rows run sequentially, because each may see earlier writes. But their
 //! keys are known in advance, so the store can prefetch for many rows at once.
@@ -93,7 +93,7 @@ fn links_at(slot: u32, plan: &Operator, graph: &Graph) -> Vec<(Direction, TypeId
     links
 }
 
-fn visit(operator: &Operator, each: &mut dyn FnMut(&Operator)) {
-    each(operator);
-    operator.children().into_iter().for_each(|child| visit(child, each));
+fn visit(operator: &Operator, visitor: &mut dyn FnMut(&Operator)) {
+    visitor(operator);
+    operator.children().into_iter().for_each(|child| visit(child, visitor));
 }

@@ -111,7 +111,7 @@ impl NodeScan {
                 None => None,
             },
         };
-        self.next = self.range.cut(&mut self.found, next, |id| id.0);
+        self.next = self.range.clip(&mut self.found, next, |id| id.0);
         let has_read = !self.found.is_empty();
         self.keep_matches(context)?;
         Ok(has_read)
@@ -119,20 +119,20 @@ impl NodeScan {
 
     fn keep_matches(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
         let Some(lookups) = &self.lookups else { return Ok(()) };
-        let (graph, count, mut kept) = (context.graph(), self.found.len(), 0);
+        let (graph, count, mut len) = (context.graph(), self.found.len(), 0);
         if let Some(keys) = lookups.first().and_then(|lookup| key_ids(&lookup.keys, graph)) {
             for at in 0..count {
                 context.check_if_ticked()?;
                 let id = self.found[at];
                 let values: SmallVec<[Value; 2]> =
                     keys.iter().map(|key| graph.node_property(id, *key)).collect();
-                self.found[kept] = id;
-                kept += usize::from(lookups.iter().any(|lookup| satisfies(&values, &lookup.range)));
+                self.found[len] = id;
+                len += usize::from(lookups.iter().any(|lookup| satisfies(&values, &lookup.range)));
             }
         }
-        self.found.truncate(kept);
-        context.with_recorder(|recorder| recorder.count += count - kept);
-        context.steps(count - kept)
+        self.found.truncate(len);
+        context.with_recorder(|recorder| recorder.count += count - len);
+        context.steps(count - len)
     }
 }
 
@@ -177,7 +177,7 @@ pub(crate) struct RelationshipScan {
     /// The position in the list of types, and the id from which the scan continues.
     next: Option<(usize, RelationshipId)>,
     /// A relationship that must be returned a second time, in the other direction.
-    again: Option<RelationshipId>,
+    pending_reverse: Option<RelationshipId>,
     bounds: IdBounds,
     range: IdRange,
 }
@@ -191,7 +191,7 @@ impl RelationshipScan {
         bounds: IdBounds,
     ) -> Self {
         let [relationship, start, end] = slots;
-        let (found, at, next, again, range) = (Vec::new(), 0, None, None, IdRange::ALL);
+        let (found, at, next, pending_reverse, range) = (Vec::new(), 0, None, None, IdRange::ALL);
         RelationshipScan {
             input,
             relationship,
@@ -202,7 +202,7 @@ impl RelationshipScan {
             found,
             at,
             next,
-            again,
+            pending_reverse,
             bounds,
             range,
         }
@@ -218,8 +218,8 @@ impl RelationshipScan {
                 self.next = None;
                 break;
             };
-            let more = context.graph().relationships_from(type_id, from, CHUNK, &mut self.found);
-            self.next = match self.range.cut(&mut self.found, more, |id| id.0) {
+            let resume_at = context.graph().relationships_from(type_id, from, CHUNK, &mut self.found);
+            self.next = match self.range.clip(&mut self.found, resume_at, |id| id.0) {
                 Some(from) => Some((position, from)),
                 None => {
                     (position + 1 < types.len()).then_some((position + 1, RelationshipId(self.range.first)))
@@ -251,12 +251,12 @@ impl RowOperator for RelationshipScan {
         self.input.restart(context);
         self.found.clear();
         self.at = 0;
-        (self.next, self.again) = (None, None);
+        (self.next, self.pending_reverse) = (None, None);
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         loop {
-            if let Some(id) = self.again.take()
+            if let Some(id) = self.pending_reverse.take()
                 && self.write(id, true, row, context)
             {
                 return Ok(true);
@@ -265,7 +265,8 @@ impl RowOperator for RelationshipScan {
                 self.at += 1;
                 if self.write(id, false, row, context) {
                     let is_loop = context.graph().relationship(id).is_some_and(|ends| ends.start == ends.end);
-                    self.again = (self.direction == PatternDirection::Both && !is_loop).then_some(id);
+                    self.pending_reverse =
+                        (self.direction == PatternDirection::Both && !is_loop).then_some(id);
                     return Ok(true);
                 }
                 continue;

@@ -54,7 +54,7 @@ fn constraint_text(graph: &Graph, constraint: &ConstraintDefinition) -> String {
 }
 
 /// An equivalent index with the same name exists.
-pub(crate) fn same_index(graph: &Graph, index: &IndexDefinition) -> ExecError {
+pub(crate) fn equivalent_index(graph: &Graph, index: &IndexDefinition) -> ExecError {
     let provider = provider(&index.kind);
     let message = format!(
         "An equivalent index already exists, 'Index( id={}, name='{}', type='{}', schema={}, indexProvider='{provider}' )'.",
@@ -67,8 +67,8 @@ pub(crate) fn same_index(graph: &Graph, index: &IndexDefinition) -> ExecError {
 }
 
 /// An equivalent index with another name exists. `existing` is that name.
-fn index_exists(pattern: &str, existing: &str, more: &str) -> ExecError {
-    let message = format!("There already exists an index {pattern}.{more} Its name is `{existing}`.");
+fn index_exists(pattern: &str, existing: &str, detail: &str) -> ExecError {
+    let message = format!("There already exists an index {pattern}.{detail} Its name is `{existing}`.");
     error(codes::INDEX_ALREADY_EXISTS, gql::EQUIVALENT_INDEX_EXISTS, message)
 }
 
@@ -84,10 +84,10 @@ pub(crate) fn lookup_index_exists(is_node: bool, name: &str) -> ExecError {
 
 /// An index prevents the creation of a constraint.
 pub(crate) fn conflicting_index(graph: &Graph, index: &IndexDefinition) -> ExecError {
-    let more = " A constraint cannot be created until the index has been dropped.";
+    let detail = " A constraint cannot be created until the index has been dropped.";
     ExecError {
         gql_status: gql::CONSTRAINT_CONFLICTS_WITH_INDEX,
-        ..index_exists(&index_pattern(graph, index), &index.name, more)
+        ..index_exists(&index_pattern(graph, index), &index.name, detail)
     }
 }
 
@@ -103,7 +103,7 @@ pub(crate) fn constraint_has_index(graph: &Graph, constraint: &ConstraintDefinit
 }
 
 /// An equivalent constraint with the same name exists.
-pub(crate) fn same_constraint(graph: &Graph, constraint: &ConstraintDefinition) -> ExecError {
+pub(crate) fn equivalent_constraint(graph: &Graph, constraint: &ConstraintDefinition) -> ExecError {
     let message =
         format!("An equivalent constraint already exists, '{}'.", constraint_text(graph, constraint));
     error(codes::EQUIVALENT_SCHEMA_RULE_ALREADY_EXISTS, gql::EQUIVALENT_CONSTRAINT_EXISTS, message)
@@ -125,25 +125,25 @@ pub(crate) fn constraint_name_taken(name: &str) -> ExecError {
     error(codes::CONSTRAINT_WITH_NAME_ALREADY_EXISTS, gql::DUPLICATE_CONSTRAINT_NAME, message)
 }
 
-pub(crate) fn no_index(name: &str) -> ExecError {
+pub(crate) fn index_not_found(name: &str) -> ExecError {
     let message = format!("Unable to drop index called `{name}`. There is no such index.");
     error(codes::INDEX_DROP_FAILED, gql::NO_SUCH_INDEX, message)
 }
 
 /// `pattern` has the form that `DROP INDEX ON :Person(name)` uses.
-pub(crate) fn no_index_on(pattern: &str) -> ExecError {
+pub(crate) fn index_not_found_on(pattern: &str) -> ExecError {
     let message = format!("Unable to drop index on {pattern}. There is no such index.");
     error(codes::INDEX_DROP_FAILED, gql::NO_SUCH_INDEX, message)
 }
 
 /// `pattern` is the short form `:Person(name)`, also for
 /// `DROP CONSTRAINT ON (n:Person) ASSERT n.name IS UNIQUE`.
-pub(crate) fn no_constraint_on(pattern: &str) -> ExecError {
+pub(crate) fn constraint_not_found_on(pattern: &str) -> ExecError {
     let message = format!("Unable to drop constraint on {pattern}. There is no such constraint.");
     error(codes::CONSTRAINT_DROP_FAILED, gql::CONSTRAINT_DROP_FAILED, message)
 }
 
-pub(crate) fn index_of_constraint(name: &str) -> ExecError {
+pub(crate) fn owned_index(name: &str) -> ExecError {
     let message =
         format!("Unable to drop index: Index belongs to constraint: `{name}`. Drop the constraint instead.");
     error(codes::INDEX_DROP_FAILED, gql::INDEX_DROP_FAILED, message)
@@ -154,14 +154,13 @@ pub(crate) fn built_in_index(name: &str) -> ExecError {
     error(codes::INDEX_DROP_FAILED, gql::INDEX_DROP_FAILED, message)
 }
 
-pub(crate) fn no_constraint(name: &str) -> ExecError {
+pub(crate) fn constraint_not_found(name: &str) -> ExecError {
     let message = format!("Unable to drop constraint `{name}`: No such constraint {name}.");
     error(codes::CONSTRAINT_DROP_FAILED, gql::CONSTRAINT_DROP_FAILED, message)
 }
 
-/// Returns the words for an entity in messages: `Node`, `label` and the label's name, or `Relationship`,
-/// `type` and the type's name.
-fn entity_words(graph: &Graph, entity: EntityKind) -> (&'static str, &'static str, &Arc<str>) {
+/// Returns the terms for error messages: (`Node`, `label`, name) or (`Relationship`, `type`, name).
+fn describe_entity(graph: &Graph, entity: EntityKind) -> (&'static str, &'static str, &Arc<str>) {
     match entity {
         EntityKind::Node(label) => ("Node", "label", graph.label_name(label)),
         EntityKind::Relationship(type_id) => ("Relationship", "type", graph.relationship_type_name(type_id)),
@@ -170,7 +169,7 @@ fn entity_words(graph: &Graph, entity: EntityKind) -> (&'static str, &'static st
 
 /// Returns whether the user may see the entity and its constrained properties. Hidden entities are subject to
 /// the constraint but never appear in messages.
-fn is_shown(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> bool {
+fn is_visible(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> bool {
     constraint.keys.iter().all(|key| !graph.entity_property(constraint.entity, id, *key).is_null())
 }
 
@@ -184,7 +183,7 @@ fn format_value(value: &Value) -> String {
 }
 
 /// Returns a string such as ``property `a` = 1`` or ``properties `a` = 1, `b` = 'x'``.
-fn values_of(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> String {
+fn format_values(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> String {
     let pairs: Vec<_> = constraint
         .keys
         .iter()
@@ -197,8 +196,8 @@ fn values_of(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> Strin
 }
 
 /// Describes how an entity violates a constraint on the existence or type of a property.
-fn rule_text(graph: &Graph, constraint: &ConstraintDefinition, violation: &Violation) -> String {
-    let (what, kind, name) = entity_words(graph, constraint.entity);
+fn violation_text(graph: &Graph, constraint: &ConstraintDefinition, violation: &Violation) -> String {
+    let (noun, kind, name) = describe_entity(graph, constraint.entity);
     let (id, key) = (violation.entity, graph.property_key_name(violation.key));
     match &constraint.kind {
         ConstraintKind::Type(text) => {
@@ -213,15 +212,15 @@ fn rule_text(graph: &Graph, constraint: &ConstraintDefinition, violation: &Viola
                 None => format!("type `{}`", value.type_name().to_uppercase()),
             };
             format!(
-                "{what}({id}) with {kind} `{name}` required the property `{key}` to be of type `{text}`, but was of {found}."
+                "{noun}({id}) with {kind} `{name}` required the property `{key}` to be of type `{text}`, but was of {found}."
             )
         }
-        _ => format!("{what}({id}) with {kind} `{name}` must have the property `{key}`"),
+        _ => format!("{noun}({id}) with {kind} `{name}` must have the property `{key}`"),
     }
 }
 
 /// Existing data violates a new constraint. `reason` describes the first violation.
-fn not_created(graph: &Graph, constraint: &ConstraintDefinition, reason: &str) -> ExecError {
+fn creation_failed(graph: &Graph, constraint: &ConstraintDefinition, reason: &str) -> ExecError {
     let message = format!(
         "Unable to create {}:\n{}. Note that only the first found violation is shown.",
         constraint_text(graph, constraint),
@@ -230,10 +229,10 @@ fn not_created(graph: &Graph, constraint: &ConstraintDefinition, reason: &str) -
     error(codes::CONSTRAINT_CREATION_FAILED, gql::CONSTRAINT_CREATION_FAILED, message)
 }
 
-/// An entity violates a constraint on single entities when the statement ends.
-pub(crate) fn rule_violated(graph: &Graph, violation: &Violation) -> ExecError {
+/// An entity violates an existence or type constraint at the end of the statement.
+pub(crate) fn constraint_violated(graph: &Graph, violation: &Violation) -> ExecError {
     let found = graph.constraint_named(&violation.constraint);
-    let message = found.map(|constraint| rule_text(graph, constraint, violation));
+    let message = found.map(|constraint| violation_text(graph, constraint, violation));
     ExecError::constraint_violation(
         message.unwrap_or_else(|| format!("`{}` is violated", violation.constraint)),
     )
@@ -248,39 +247,39 @@ pub(crate) fn from_apply_error(graph: &Graph, effect: &Effect, error: ApplyError
     match (error, created) {
         (
             ApplyError::UniquenessViolated { existing: id, .. }
-            | ApplyError::RuleViolated(Violation { entity: id, .. }),
+            | ApplyError::ConstraintViolated(Violation { entity: id, .. }),
             Some(constraint),
-        ) if graph.is_restricted() && !is_shown(graph, constraint, id) => {
-            not_created(graph, constraint, "Existing data violates it")
+        ) if graph.is_restricted() && !is_visible(graph, constraint, id) => {
+            creation_failed(graph, constraint, "Existing data violates it")
         }
         (ApplyError::UniquenessViolated { existing, rejected, .. }, Some(constraint)) => {
-            let (what, kind, name) = entity_words(graph, constraint.entity);
-            let values = values_of(graph, constraint, existing);
+            let (noun, kind, name) = describe_entity(graph, constraint.entity);
+            let values = format_values(graph, constraint, existing);
             let reason = format!(
-                "Both {what}({existing}) and {what}({rejected}) have the {kind} `{name}` and {values}"
+                "Both {noun}({existing}) and {noun}({rejected}) have the {kind} `{name}` and {values}"
             );
-            not_created(graph, constraint, &reason)
+            creation_failed(graph, constraint, &reason)
         }
-        (ApplyError::RuleViolated(violation), Some(constraint)) => {
-            not_created(graph, constraint, &rule_text(graph, constraint, &violation))
+        (ApplyError::ConstraintViolated(violation), Some(constraint)) => {
+            creation_failed(graph, constraint, &violation_text(graph, constraint, &violation))
         }
         (ApplyError::UniquenessViolated { constraint, existing, .. }, None) => {
             let found = graph.constraint_named(&constraint);
-            if found.is_some_and(|definition| !is_shown(graph, definition, existing)) {
+            if found.is_some_and(|definition| !is_visible(graph, definition, existing)) {
                 let reason =
                     format!("Constraint `{constraint}` requires unique values, and these are already in use");
                 return ExecError::constraint_violation(reason);
             }
             let message = found.map(|definition| {
-                let (what, kind, name) = entity_words(graph, definition.entity);
+                let (noun, kind, name) = describe_entity(graph, definition.entity);
                 format!(
-                    "{what}({existing}) already exists with {kind} `{name}` and {}",
-                    values_of(graph, definition, existing)
+                    "{noun}({existing}) already exists with {kind} `{name}` and {}",
+                    format_values(graph, definition, existing)
                 )
             });
             ExecError::constraint_violation(message.unwrap_or_else(|| format!("`{constraint}` is violated")))
         }
-        (ApplyError::RuleViolated(violation), None) => rule_violated(graph, &violation),
+        (ApplyError::ConstraintViolated(violation), None) => constraint_violated(graph, &violation),
         (ApplyError::NodeHasRelationships(id), _) => ExecError::node_has_relationships(id.0),
         (ApplyError::NodeMissing(id), _) => ExecError::deleted_entity("Node", id.0),
         (ApplyError::RelationshipMissing(id), _) => ExecError::deleted_entity("Relationship", id.0),
@@ -289,10 +288,10 @@ pub(crate) fn from_apply_error(graph: &Graph, effect: &Effect, error: ApplyError
         (error @ ApplyError::EntityTooLarge { .. }, _) => {
             ExecError::argument_error("InvalidArgumentValue", error.to_string())
         }
-        (ApplyError::IndexOwned { index, .. }, _) => index_of_constraint(&index),
+        (ApplyError::IndexOwned { index, .. }, _) => owned_index(&index),
         (error @ (ApplyError::NameTaken(_) | ApplyError::NameUnknown(_)), _) => {
             ExecError::constraint_violation(error.to_string())
         }
-        (ApplyError::Inconsistent(what), _) => ExecError::internal(format!("an effect was rejected: {what}")),
+        (ApplyError::Inconsistent(noun), _) => ExecError::internal(format!("an effect was rejected: {noun}")),
     }
 }

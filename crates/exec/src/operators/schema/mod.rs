@@ -3,7 +3,7 @@
 //! The token lookup indexes are part of the store: creating one fails because it already exists,
 //! and none can be dropped.
 
-pub(crate) mod described;
+pub(crate) mod descriptor;
 pub(crate) mod errors;
 pub mod names;
 
@@ -31,7 +31,7 @@ pub(crate) enum Command {
 /// Runs one schema command. It returns no rows.
 pub(crate) struct Schema {
     pub(crate) command: Command,
-    /// An expression that gives the name, if the command does not contain it.
+    /// An expression for the name, if it is not a literal.
     pub(crate) name: Option<Expression>,
     pub(crate) options: Option<Expression>,
     pub(crate) is_done: bool,
@@ -65,13 +65,13 @@ fn generated_name(prefix: &str, label: &str, keys: &[Arc<str>], is_free: impl Fn
 
 fn entity(kind: EntityType, label: &Arc<str>, context: &mut Context<'_>) -> Result<EntityKind, ExecError> {
     Ok(match kind {
-        EntityType::Node => EntityKind::Node(context.label_or_new(label)?),
-        EntityType::Relationship => EntityKind::Relationship(context.type_or_new(label)?),
+        EntityType::Node => EntityKind::Node(context.intern_label(label)?),
+        EntityType::Relationship => EntityKind::Relationship(context.intern_type(label)?),
     })
 }
 
 fn keys_of(names: &[Arc<str>], context: &mut Context<'_>) -> Result<Vec<KeyId>, ExecError> {
-    names.iter().map(|key| context.key_or_new(key)).collect()
+    names.iter().map(|key| context.intern_key(key)).collect()
 }
 
 fn same_kind(a: &IndexKind, b: &IndexKind) -> bool {
@@ -82,16 +82,22 @@ fn same_kind(a: &IndexKind, b: &IndexKind) -> bool {
 /// the same labels and keys in the same way.
 fn index_conflict(graph: &Graph, new: &IndexDefinition) -> Option<ExecError> {
     let covers = |index: &&IndexDefinition| index.entities().eq(new.entities()) && index.keys == new.keys;
-    let same = graph.indexes_on(new.entity).filter(covers).find(|index| same_kind(&index.kind, &new.kind));
-    if let Some(taken) = name_taken(&new.name, graph) {
-        let is_equivalent = |same: &&IndexDefinition| same.name == new.name && same.owner.is_none();
-        return Some(same.filter(is_equivalent).map_or(taken, |same| errors::same_index(graph, same)));
+    let existing =
+        graph.indexes_on(new.entity).filter(covers).find(|index| same_kind(&index.kind, &new.kind));
+    if let Some(name_error) = name_taken(&new.name, graph) {
+        let is_equivalent =
+            |existing: &&IndexDefinition| existing.name == new.name && existing.owner.is_none();
+        return Some(
+            existing
+                .filter(is_equivalent)
+                .map_or(name_error, |existing| errors::equivalent_index(graph, existing)),
+        );
     }
-    let same = same?;
-    let owner = same.owner.as_ref().and_then(|name| graph.constraint_named(name));
+    let existing = existing?;
+    let owner = existing.owner.as_ref().and_then(|name| graph.constraint_named(name));
     Some(match owner {
         Some(constraint) => errors::constraint_has_index(graph, constraint),
-        None => errors::index_covers(graph, same),
+        None => errors::index_covers(graph, existing),
     })
 }
 
@@ -108,15 +114,15 @@ fn create_index(
     options: &Value,
     context: &mut Context<'_>,
 ) -> Result<(), ExecError> {
-    let taken = name.as_ref().and_then(|name| name_taken(name, context.graph()));
-    if create.if_not_exists && (taken.is_some() || create.kind == IndexType::Lookup) {
+    let name_error = name.as_ref().and_then(|name| name_taken(name, context.graph()));
+    if create.if_not_exists && (name_error.is_some() || create.kind == IndexType::Lookup) {
         join_build(context, |index| name.as_ref() == Some(&index.name));
         return Ok(());
     }
     if create.kind == IndexType::Lookup {
         let is_node = create.entity == EntityType::Node;
         let existing = LOOKUP_NAMES[usize::from(!is_node)];
-        return Err(taken.unwrap_or_else(|| errors::lookup_index_exists(is_node, existing)));
+        return Err(name_error.unwrap_or_else(|| errors::lookup_index_exists(is_node, existing)));
     }
     let mut others = Vec::new();
     for label in &create.others {
@@ -126,7 +132,8 @@ fn create_index(
     let entity = entity(create.entity, &create.label, context)?;
     let keys = keys_of(&create.keys, context)?;
     let graph = context.graph();
-    // If an equivalent index already has the generated name, the command was repeated, and the error says so.
+    // An equivalent index with the generated name means that the command was repeated, which is reported as
+    // such.
     let is_repeated = |name: &str| {
         let existing = graph.index_named(name);
         existing.is_some_and(|definition| {
@@ -153,11 +160,13 @@ fn constraint_conflict(graph: &Graph, new: &ConstraintDefinition) -> Option<Exec
             && constraint.keys == new.keys
             && (constraint.kind == new.kind || (constraint.kind.has_index() && new.kind.has_index()))
     };
-    let same = graph.constraints_on(new.entity).find(is_same);
-    match (name_taken(&new.name, graph), same) {
-        (Some(_), Some(same)) if same.name == new.name => Some(errors::same_constraint(graph, same)),
-        (Some(taken), _) => Some(taken),
-        (None, same) => same.map(|same| errors::constraint_exists(graph, same)),
+    let existing = graph.constraints_on(new.entity).find(is_same);
+    match (name_taken(&new.name, graph), existing) {
+        (Some(_), Some(existing)) if existing.name == new.name => {
+            Some(errors::equivalent_constraint(graph, existing))
+        }
+        (Some(name_error), _) => Some(name_error),
+        (None, existing) => existing.map(|existing| errors::constraint_exists(graph, existing)),
     }
 }
 
@@ -270,14 +279,14 @@ impl Schema {
         context: &mut Context<'_>,
     ) -> Result<(), ExecError> {
         let name = match &drop.described {
-            Some(described) => described::index(described, context.graph())?,
+            Some(described) => descriptor::index(described, context.graph())?,
             None => self.name(Some(&drop.name), row, context)?.unwrap_or_default(),
         };
         if LOOKUP_NAMES.contains(&name.as_ref()) {
             return Err(errors::built_in_index(&name));
         }
         if context.graph().index_named(&name).is_none() {
-            return if drop.if_exists { Ok(()) } else { Err(errors::no_index(&name)) };
+            return if drop.if_exists { Ok(()) } else { Err(errors::index_not_found(&name)) };
         }
         context.apply(Effect::DropIndex { name })?;
         context.statement.counters.indexes_removed += 1;
@@ -291,11 +300,11 @@ impl Schema {
         context: &mut Context<'_>,
     ) -> Result<(), ExecError> {
         let name = match &drop.described {
-            Some(described) => described::constraint(described, context.graph())?,
+            Some(described) => descriptor::constraint(described, context.graph())?,
             None => self.name(Some(&drop.name), row, context)?.unwrap_or_default(),
         };
         if context.graph().constraint_named(&name).is_none() {
-            return if drop.if_exists { Ok(()) } else { Err(errors::no_constraint(&name)) };
+            return if drop.if_exists { Ok(()) } else { Err(errors::constraint_not_found(&name)) };
         }
         context.apply(Effect::DropConstraint { name })?;
         context.statement.counters.constraints_removed += 1;
@@ -337,7 +346,7 @@ fn index_kind(
         IndexType::Fulltext => {
             let analyzer =
                 if let Some(Value::String(name)) = setting("analyzer") { name } else { DEFAULT_ANALYZER };
-            analyzer_named(analyzer)?;
+            find_analyzer(analyzer)?;
             IndexKind::Fulltext { others, analyzer: analyzer.into() }
         }
         IndexType::Vector => IndexKind::Vector {
@@ -356,8 +365,8 @@ fn index_kind(
     })
 }
 
-pub fn analyzer_named(name: &str) -> Result<&'static Analyzer, ExecError> {
-    Analyzer::named(name).ok_or_else(|| {
+pub fn find_analyzer(name: &str) -> Result<&'static Analyzer, ExecError> {
+    Analyzer::by_name(name).ok_or_else(|| {
         let list = "db.index.fulltext.listAvailableAnalyzers()";
         ExecError::argument_error(
             "InvalidArgumentValue",

@@ -39,7 +39,7 @@ pub fn recheck_index_memory(
     }
     match created {
         Some(build) => reserve(&build, bytes, memory),
-        None => reserve_for_builds(&graph.populations_fed_by(effect), graph, effect, memory),
+        None => reserve_for_builds(&graph.affected_builds(effect), graph, effect, memory),
     }
 }
 
@@ -52,15 +52,16 @@ fn reserve(build: &SchemaBuild, bytes: usize, memory: &Arc<dyn SharedMemory>) ->
     build.reserve(bytes, |bytes| Reservation::new(Arc::clone(memory), bytes))
 }
 
-/// Reserves the memory that an effect will need in the populating indexes that it feeds.
+/// Reserves the memory that an effect will need in the populating indexes it affects.
 fn reserve_for_builds(
-    fed: &[Arc<SchemaBuild>],
+    affected: &[Arc<SchemaBuild>],
     graph: &Graph,
     effect: &Effect,
     memory: &Arc<dyn SharedMemory>,
 ) -> Result<(), ExecError> {
     // The estimate covers all indexes, so attach it to a large, slow build.
-    let slowest = fed.iter().max_by_key(|build| build.index().is_some_and(|index| index.kind.has_terms()));
+    let slowest =
+        affected.iter().max_by_key(|build| build.index().is_some_and(|index| index.kind.has_terms()));
     slowest.map_or(Ok(()), |build| reserve(build, net_growth_bytes(graph, effect), memory))
 }
 
@@ -78,10 +79,10 @@ impl Context<'_> {
     }
 
     /// Called before an effect that may add entries to populating indexes.
-    pub(super) fn feed_builds(&self, effect: &Effect) -> Result<(), ExecError> {
+    pub(super) fn throttle_for_builds(&self, effect: &Effect) -> Result<(), ExecError> {
         let is_due = || self.statement.effects.len() >= BULK_EFFECTS_MIN || effect.stores_large_value();
-        let fed = self.graph().populations_fed_by(effect);
-        for build in &fed {
+        let affected = self.graph().affected_builds(effect);
+        for build in &affected {
             if build.unique_index().is_some() {
                 self.await_index(build)?;
             }
@@ -93,7 +94,7 @@ impl Context<'_> {
             .resources
             .memory
             .iter()
-            .try_for_each(|memory| reserve_for_builds(&fed, self.graph(), effect, memory))
+            .try_for_each(|memory| reserve_for_builds(&affected, self.graph(), effect, memory))
     }
 
     /// Returns the statement's graph with an index installed, after waiting for its build if it is populating.
@@ -132,7 +133,7 @@ impl Context<'_> {
         build: &SchemaBuild,
         describe: impl Fn(ApplyError) -> ExecError,
     ) -> Result<(), ExecError> {
-        while !build.is_close_to(self.graph()) {
+        while !build.is_caught_up(self.graph()) {
             let failure = OnceCell::new();
             // The memory belongs to the graph, and was checked when the index was created.
             let proceed =

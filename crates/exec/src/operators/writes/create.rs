@@ -53,7 +53,7 @@ fn properties_of(
     }
     let value = expression.evaluate(row, context)?;
     let map = map_of(&value, context)?;
-    storable(&map, context)
+    to_storable(&map, context)
 }
 
 /// Returns the keys of a map literal, each with null, so that its values can be stored without building the map.
@@ -72,19 +72,19 @@ fn known_keys(entries: &[(Arc<str>, ExpressionNode)], context: &Context<'_>) -> 
 /// Returns the properties of a map, node or relationship. Any other value is an error.
 pub(crate) fn map_of(value: &Value, context: &Context<'_>) -> Result<Arc<Map>, ExecError> {
     entity_properties(value, context)?.ok_or_else(|| {
-        let what =
+        let message =
             format!("Expected a Map, Node or Relationship with properties but got {}", value.type_name());
-        ExecError::type_error("InvalidArgumentType", what)
+        ExecError::type_error("InvalidArgumentType", message)
     })
 }
 
-/// Converts a map to properties that can be stored. Leaves out nulls, and creates property keys that are new.
-pub(crate) fn storable(map: &Map, context: &mut Context<'_>) -> Result<Vec<(KeyId, Value)>, ExecError> {
+/// Converts a map to storable properties, omitting nulls and creating missing keys.
+pub(crate) fn to_storable(map: &Map, context: &mut Context<'_>) -> Result<Vec<(KeyId, Value)>, ExecError> {
     let mut properties = Vec::with_capacity(map.len());
     for (key, value) in map.iter().filter(|(_, value)| !value.is_null()) {
         let mut value = value.clone();
         make_storable(&mut value)?;
-        properties.push((context.key_or_new(key)?, value));
+        properties.push((context.intern_key(key)?, value));
     }
     properties.sort_by_key(|(key, _)| *key);
     Ok(properties)
@@ -94,7 +94,7 @@ impl Pattern {
     pub(crate) fn create(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         for node in &self.nodes {
             let properties = properties_of(&node.properties, row, context)?;
-            let labels = node.labels.of(row, context)?;
+            let labels = node.labels.evaluate(row, context)?;
             row[node.slot] = Value::Node(create_node(&labels, properties, context)?);
         }
         for relationship in &self.relationships {
@@ -111,7 +111,7 @@ pub(crate) fn create_node(
 ) -> Result<NodeId, ExecError> {
     let mut labels = Vec::with_capacity(names.len());
     for name in names {
-        labels.push(context.label_or_new(name)?);
+        labels.push(context.intern_label(name)?);
     }
     labels.sort_unstable();
     labels.dedup();
@@ -129,7 +129,7 @@ pub(crate) fn create_relationship(
     properties: Vec<(KeyId, Value)>,
     context: &mut Context<'_>,
 ) -> Result<RelationshipId, ExecError> {
-    let type_id = context.type_or_new(type_name)?;
+    let type_id = context.intern_type(type_name)?;
     let id = context
         .statement
         .ids
@@ -144,7 +144,7 @@ pub(crate) fn create_relationship(
 impl NewRelationship {
     fn create(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         let properties = properties_of(&self.properties, row, context)?;
-        let types = self.type_name.of(row, context)?;
+        let types = self.type_name.evaluate(row, context)?;
         let [type_name] = &*types else {
             return Err(ExecError::type_error(
                 "InvalidArgumentValue",

@@ -63,11 +63,11 @@ impl PendingDeletes {
                     self.relationships.extend(entries.map(|entry| entry.relationship()));
                 }
             }
-            let left = context.statement.dangling.iter();
-            let left = left.filter(|(_, relationship)| {
+            let dangling = context.statement.dangling.iter();
+            let dangling = dangling.filter(|(_, relationship)| {
                 nodes.contains(&relationship.ends.start) || nodes.contains(&relationship.ends.end)
             });
-            self.relationships.extend(left.map(|(id, _)| *id));
+            self.relationships.extend(dangling.map(|(id, _)| *id));
         }
         // Deleting in id order improves locality.
         self.relationships.sort_unstable();
@@ -77,7 +77,7 @@ impl PendingDeletes {
             context.statement.deleted_relationships.reserve(self.relationships.len());
             context.statement.effects.reserve(self.relationships.len());
         });
-        context.memory.keep_changes(reserved_bytes)?;
+        context.memory.reserve_changes(reserved_bytes)?;
         for id in self.relationships {
             context.step()?;
             // The relationship may already be deleted.
@@ -105,8 +105,8 @@ impl PendingDeletes {
 fn detach_dangling(deleted: NodeId, context: &mut Context<'_>) -> Result<(), ExecError> {
     for direction in [Direction::Outgoing, Direction::Incoming] {
         let entries = context.graph().adjacency(deleted, direction, None).flatten();
-        let kept: Vec<_> = entries.map(|entry| entry.relationship()).collect();
-        for id in kept {
+        let ids: Vec<_> = entries.map(|entry| entry.relationship()).collect();
+        for id in ids {
             // A self-loop is listed in both directions.
             let Some(ends) = context.graph().relationship(id) else { continue };
             context.memory.ensure(context.graph().unpacked_bytes(&Value::Relationship(id)))?;

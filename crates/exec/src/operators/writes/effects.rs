@@ -9,7 +9,7 @@ use super::unshare::unshare_values;
 use crate::expression::shared_memory::{UNTRACKED_BYTES, growth_of, overwritten_by};
 use crate::expression::statement::is_simple;
 use crate::expression::{Context, value_bytes};
-use crate::limits::{NAME_BYTES_MAX, QUICK_EFFECT_BYTES_MAX};
+use crate::limits::{INLINE_EFFECT_BYTES_MAX, NAME_BYTES_MAX};
 use crate::operators::schema::errors;
 use crate::{Access, Entity, ExecError};
 
@@ -19,24 +19,22 @@ const LARGE_VALUE_BYTES: usize = 512;
 /// Returns an upper bound on the memory that an effect transfers from the statement to its transaction.
 fn owned_bytes(effect: &Effect) -> usize {
     // Each string may be rounded up by 7 bytes, and each date may have the name of a time zone.
-    let of_item = |value: &Value| match value_bytes(value) - size_of::<Value>() {
+    let item_bytes = |value: &Value| match value_bytes(value) - size_of::<Value>() {
         0 => 0,
         bytes => bytes + if matches!(value, Value::DateTime(_)) { 64 } else { 8 },
     };
-    let of_value = |value: &Value| match value {
+    let size = |value: &Value| match value {
         Value::List(items) => {
-            40 + items.capacity() * size_of::<Value>() + items.iter().map(of_item).sum::<usize>()
+            40 + items.capacity() * size_of::<Value>() + items.iter().map(item_bytes).sum::<usize>()
         }
-        _ => of_item(value),
+        _ => item_bytes(value),
     };
     match effect {
         Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
             16 + properties.capacity() * size_of::<(KeyId, Value)>()
-                + properties.iter().map(|(_, value)| of_value(value)).sum::<usize>()
+                + properties.iter().map(|(_, value)| size(value)).sum::<usize>()
         }
-        Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } => {
-            of_value(value)
-        }
+        Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } => size(value),
         _ => 0,
     }
 }
@@ -75,11 +73,11 @@ impl Context<'_> {
         let build = self.graph().build_for(&effect);
         // Only a commit from the pool passes through the merge queue, which schema changes must not bypass.
         self.move_to_pool_if(|| {
-            effect.changes_schema() || self.graph().touched_bytes(&effect) > QUICK_EFFECT_BYTES_MAX
+            effect.changes_schema() || self.graph().touched_bytes(&effect) > INLINE_EFFECT_BYTES_MAX
         })?;
         self.check_growth(&effect, growth)?;
         build.map_or(Ok(()), |build| self.start_build(build, &effect))?;
-        self.feed_builds(&effect)?;
+        self.throttle_for_builds(&effect)?;
         self.require_for(&effect);
         unshare_values(&mut effect);
         let builds_index = matches!(effect, Effect::CreateIndex(_) | Effect::CreateConstraint { .. });
@@ -89,14 +87,14 @@ impl Context<'_> {
         // Even an effect that only removes something copies the pages that the draft shares with views. The memory of an index
         // was checked before it was built.
         if !builds_index {
-            self.memory.keep_changes(bytes)?;
+            self.memory.reserve_changes(bytes)?;
         }
         if growth >= LARGE_VALUE_BYTES {
             self.drop_overwritten_value();
         }
-        // What an effect adds also depends on the labels and the relationship types of its nodes.
-        if let more @ 1.. = self.graph().size_bytes().saturating_sub(size_before + growth as u64) {
-            self.memory.ensure_growth(self.graph(), more as usize, 0)?;
+        // An effect's growth also depends on its nodes' labels and relationship types.
+        if let added @ 1.. = self.graph().size_bytes().saturating_sub(size_before + growth as u64) {
+            self.memory.ensure_growth(self.graph(), added as usize, 0)?;
         }
         if self.has_ticked() || self.graph().has_many_names() { self.check() } else { self.memory.check() }
     }
@@ -109,7 +107,7 @@ impl Context<'_> {
             .apply_uncommitted(&effect)
             .map_err(|error| errors::from_apply_error(self.graph(), &effect, error))?;
         self.statement.hits += 1;
-        if self.graph().has_rules() {
+        if self.graph().has_property_constraints() {
             self.track_touched(&effect);
         }
         self.statement.effects.push(effect);
@@ -143,7 +141,7 @@ impl Context<'_> {
         }
     }
 
-    /// Records which entity an effect changed, for `check_rules`.
+    /// Records which entity an effect changed, for `check_constraints`.
     fn track_touched(&mut self, effect: &Effect) {
         match effect {
             Effect::CreateNode { id, .. }
@@ -158,23 +156,22 @@ impl Context<'_> {
         }
     }
 
-    /// Checks the changed entities against the constraints on single entities. Called
-    /// when the statement ends.
-    fn check_rules(&mut self) -> Result<(), ExecError> {
+    /// Checks existence and type constraints on the changed entities at the end of the statement.
+    fn check_constraints(&mut self) -> Result<(), ExecError> {
         let nodes = std::mem::take(&mut self.statement.touched_nodes);
         let relationships = std::mem::take(&mut self.statement.touched_relationships);
         let graph = self.graph();
-        let of_nodes = nodes.into_iter().map(|id| graph.node_violation(id));
-        of_nodes.chain(relationships.into_iter().map(|id| graph.relationship_violation(id))).try_for_each(
-            |violation| match violation {
-                Some(violation) => Err(errors::rule_violated(graph, &violation)),
+        let node_violations = nodes.into_iter().map(|id| graph.node_violation(id));
+        node_violations
+            .chain(relationships.into_iter().map(|id| graph.relationship_violation(id)))
+            .try_for_each(|violation| match violation {
+                Some(violation) => Err(errors::constraint_violated(graph, &violation)),
                 None => self.check_if_ticked(),
-            },
-        )
+            })
     }
 
     /// Returns the id of a label, and creates the label if it is new.
-    pub(crate) fn label_or_new(&mut self, name: &Arc<str>) -> Result<LabelId, ExecError> {
+    pub(crate) fn intern_label(&mut self, name: &Arc<str>) -> Result<LabelId, ExecError> {
         if let Some(label) = self.graph().label(name) {
             return Ok(label);
         }
@@ -184,7 +181,7 @@ impl Context<'_> {
     }
 
     /// Returns the id of a relationship type, and creates the type if it is new.
-    pub(crate) fn type_or_new(&mut self, name: &Arc<str>) -> Result<TypeId, ExecError> {
+    pub(crate) fn intern_type(&mut self, name: &Arc<str>) -> Result<TypeId, ExecError> {
         if let Some(type_id) = self.graph().relationship_type(name) {
             return Ok(type_id);
         }
@@ -194,7 +191,7 @@ impl Context<'_> {
     }
 
     /// Returns the id of a property key, and creates the key if it is new.
-    pub(crate) fn key_or_new(&mut self, name: &Arc<str>) -> Result<KeyId, ExecError> {
+    pub(crate) fn intern_key(&mut self, name: &Arc<str>) -> Result<KeyId, ExecError> {
         if let Some(key) = self.graph().property_key(name) {
             return Ok(key);
         }
@@ -217,12 +214,12 @@ impl Context<'_> {
     /// Runs the checks that are only possible after all changes of the statement.
     pub(crate) fn finish_statement(&mut self) -> Result<(), ExecError> {
         self.finish_deletes()?;
-        self.check_rules()
+        self.check_constraints()
     }
 
     /// Fails if a deleted node had relationships that the statement has not deleted.
     fn finish_deletes(&self) -> Result<(), ExecError> {
-        match self.statement.dangling.values().map(|left| left.deleted).min() {
+        match self.statement.dangling.values().map(|dangling| dangling.deleted).min() {
             Some(node) => Err(ExecError::node_has_relationships(node.0)),
             None => Ok(()),
         }
@@ -232,21 +229,22 @@ impl Context<'_> {
 /// Returns an error if the value cannot be stored as a property. Null is accepted,
 /// because it removes a property. A stored list has one type, so integers among floats are converted.
 pub fn make_storable(value: &mut Value) -> Result<(), ExecError> {
-    let reject = |what: String| Err(ExecError::type_error("InvalidPropertyType", what));
+    let reject = |message: String| Err(ExecError::type_error("InvalidPropertyType", message));
     match value {
         Value::Null => Ok(()),
         Value::List(items) => {
-            if let Some(bad) = items.iter().find(|item| !is_simple(item) || matches!(item, Value::Vector(_)))
+            if let Some(invalid) =
+                items.iter().find(|item| !is_simple(item) || matches!(item, Value::Vector(_)))
             {
                 return reject(format!(
                     "Property values can only be of primitive types or arrays thereof. Encountered: a list with a {}",
-                    bad.type_name()
+                    invalid.type_name()
                 ));
             }
             let is_number = |value: &Value| matches!(value, Value::Integer(_) | Value::Float(_));
-            let same =
+            let is_uniform =
                 |a: &Value, b: &Value| a.type_name() == b.type_name() || (is_number(a) && is_number(b));
-            if items.windows(2).any(|pair| !same(&pair[0], &pair[1])) {
+            if items.windows(2).any(|pair| !is_uniform(&pair[0], &pair[1])) {
                 return reject("Property values can only be of primitive types or arrays thereof: the elements of a list must be of one type".into());
             }
             if items

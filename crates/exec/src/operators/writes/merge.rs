@@ -56,7 +56,7 @@ impl RowOperator for Merge {
             self.check(row, context)?;
             self.right.restart(context);
             // Find all matches before ON MATCH runs, because it could change what matches.
-            while context.requiring(|context| self.right.next(row, context))? {
+            while context.with_required_reads(|context| self.right.next(row, context))? {
                 self.matches.push(row, context)?;
             }
             if self.matches.rows.is_empty() {

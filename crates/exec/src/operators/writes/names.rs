@@ -10,8 +10,7 @@ use crate::ExecError;
 use crate::expression::functions::names_in;
 use crate::expression::{Context, Expression};
 
-/// Names in the plan (`plain`), and expressions that each give a name or a list of names
-/// for every row (`values`).
+/// Static names (`plain`), and expressions that evaluate to a name or list of names for each row (`values`).
 pub(crate) struct DynamicNames {
     pub(crate) plain: Vec<Arc<str>>,
     pub(crate) values: Vec<Expression>,
@@ -19,7 +18,7 @@ pub(crate) struct DynamicNames {
 
 impl DynamicNames {
     /// Returns all names for this row.
-    pub(crate) fn of<'n>(
+    pub(crate) fn evaluate<'n>(
         &'n self,
         row: &mut [Value],
         context: &mut Context<'_>,

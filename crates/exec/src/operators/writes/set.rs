@@ -49,10 +49,10 @@ fn entity_of(
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Result<Option<Entity>, ExecError> {
-    entity_in(expression.evaluate(row, context)?, context)
+    to_entity(expression.evaluate(row, context)?, context)
 }
 
-pub(crate) fn entity_in(value: Value, context: &mut Context<'_>) -> Result<Option<Entity>, ExecError> {
+pub(crate) fn to_entity(value: Value, context: &mut Context<'_>) -> Result<Option<Entity>, ExecError> {
     match value {
         Value::Null => Ok(None),
         Value::Node(id) if context.graph().node_exists(id) => {
@@ -112,7 +112,7 @@ fn set_property(
     if identical(&before, &value) && !(is_removal && context.graph().is_restricted()) {
         return Ok(());
     }
-    let key = context.key_or_new(key)?;
+    let key = context.intern_key(key)?;
     context.apply(match entity {
         Entity::Node(id) => Effect::SetNodeProperty { id, key, value },
         Entity::Relationship(id) => Effect::SetRelationshipProperty { id, key, value },
@@ -128,11 +128,11 @@ pub(crate) fn set_all(
 ) -> Result<(), ExecError> {
     if replace {
         let graph = context.graph();
-        let present: Vec<_> = match entity {
+        let existing: Vec<_> = match entity {
             Entity::Node(id) => graph.node_keys(id).collect(),
             Entity::Relationship(id) => graph.relationship_keys(id).collect(),
         };
-        let names: Vec<_> = present.iter().map(|key| Arc::clone(graph.property_key_name(*key))).collect();
+        let names: Vec<_> = existing.iter().map(|key| Arc::clone(graph.property_key_name(*key))).collect();
         for name in names.iter().filter(|name| !map.contains_key(name)) {
             set_property(entity, name, Value::Null, context)?;
         }
@@ -146,7 +146,7 @@ pub(crate) fn set_all(
 pub(crate) fn add_labels(id: NodeId, names: &[Arc<str>], context: &mut Context<'_>) -> Result<(), ExecError> {
     for name in names {
         context.step()?;
-        let label = context.label_or_new(name)?;
+        let label = context.intern_label(name)?;
         if !context.graph().has_label(id, label) {
             context.statement.counters.labels_added += 1;
             context.apply(Effect::AddLabel { id, label })?;
@@ -179,12 +179,12 @@ impl Item {
             },
             Item::Labels { entity, labels } => {
                 let Some(id) = node_of(entity, row, context)? else { return Ok(()) };
-                let labels = labels.of(row, context)?;
+                let labels = labels.evaluate(row, context)?;
                 add_labels(id, &labels, context)
             }
             Item::RemoveLabels { entity, labels } => {
                 let Some(id) = node_of(entity, row, context)? else { return Ok(()) };
-                for name in labels.of(row, context)?.iter() {
+                for name in labels.evaluate(row, context)?.iter() {
                     context.step()?;
                     let label = context.graph().label(name);
                     if let Some(label) = label.filter(|label| context.graph().has_label(id, *label)) {

@@ -33,7 +33,7 @@ pub struct SchemaBuild {
     unreserved_bytes: AtomicUsize,
 }
 
-/// Memory that is set aside for the entries of a build until it is dropped.
+/// Memory reserved for a build's entries, released on drop.
 pub trait BuildReservation: Send {
     /// Changes the amount, even if that exceeds the limit.
     fn resize(&mut self, bytes: usize);
@@ -127,7 +127,7 @@ impl SchemaBuild {
             .content()
             .is_some_and(|old| old.source.changed_in(&source).len() * SCANS_PER_UPDATE > source.len())
         {
-            // The new scan needs the memory of the old content, so no statement may take it.
+            // The rescan reuses the old content's memory, so reserve it against other statements.
             let bytes = self.index().map_or(0, |index| graph.build_bytes(index));
             lock(&self.reservations).resize_current(bytes);
             drop([&self.shared, &self.private].map(|slot| lock(&slot.content).take()));
@@ -135,7 +135,8 @@ impl SchemaBuild {
         self.run_in(&self.shared, graph, proceed)
     }
 
-    /// Like [`SchemaBuild::run_round`], for a statement. It never blocks, and does not set the build back if its version is old.
+    /// Like [`SchemaBuild::run_round`], for a statement. It never blocks, and an old version does not regress
+    /// the build.
     pub fn run_private_round(
         &self,
         graph: &Graph,
@@ -182,7 +183,7 @@ impl SchemaBuild {
     }
 
     /// Returns whether catching up to this version is cheap.
-    pub fn is_close_to(&self, graph: &Graph) -> bool {
+    pub fn is_caught_up(&self, graph: &Graph) -> bool {
         self.nearest(graph).is_some_and(|(lag, _)| lag <= LAG_ENTITIES_PER_ROUND * self.rounds())
     }
 

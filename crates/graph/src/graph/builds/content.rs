@@ -50,7 +50,7 @@ impl BuildTarget {
     }
 
     fn fill(&self, source: IndexSource, report: Report<'_>) -> Result<BuiltContent, ApplyError> {
-        self.check_rule(&source, source.scan(&|_| report(0.0)))?;
+        self.check_constraint(&source, source.scan(&|_| report(0.0)))?;
         let mut index = self.index.clone().map(Index::new);
         self.check_unique(index.as_mut().and_then(|index| index.fill(&source, report)))?;
         let vectors = self.index.as_ref().and_then(|index| VectorIndex::collect(index, &source, report));
@@ -66,7 +66,7 @@ impl BuildTarget {
         let changed = &earlier.source.changed_in(&source);
         let ids = || changed.iter().copied().take_while(|_| proceed());
         let BuiltContent { source: old, mut index, mut vectors } = earlier.clone();
-        self.check_rule(&source, ids().filter(|id| source.contains(*id)))?;
+        self.check_constraint(&source, ids().filter(|id| source.contains(*id)))?;
         match (&mut vectors, &mut index) {
             (Some(vectors), _) => vectors.update(&source, ids()),
             (None, Some(index)) => self.check_unique(index.update([&old, &source], changed, proceed))?,
@@ -75,7 +75,11 @@ impl BuildTarget {
         Ok(BuiltContent { source, index, vectors })
     }
 
-    fn check_rule(&self, source: &IndexSource, ids: impl Iterator<Item = u64>) -> Result<(), ApplyError> {
+    fn check_constraint(
+        &self,
+        source: &IndexSource,
+        ids: impl Iterator<Item = u64>,
+    ) -> Result<(), ApplyError> {
         let rule = self.constraint.as_ref().filter(|constraint| constraint.kind != ConstraintKind::Unique);
         rule.map_or(Ok(()), |rule| rule.check(source, ids))
     }

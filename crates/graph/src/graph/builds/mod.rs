@@ -106,14 +106,19 @@ impl Graph {
 
     /// Returns the builds of the populating indexes to which an effect may add an entry.
     #[inline]
-    pub fn populations_fed_by(&self, effect: &Effect) -> Vec<Arc<SchemaBuild>> {
+    pub fn affected_builds(&self, effect: &Effect) -> Vec<Arc<SchemaBuild>> {
         if self.builds.populating.is_empty() {
             return Vec::new();
         }
-        let is_fed = |index: &IndexDefinition| {
+        let is_affected = |index: &IndexDefinition| {
             index.entities().any(|entity| self.may_insert(effect, entity, &index.keys))
         };
-        self.builds.populating.values().filter(|build| build.index().is_some_and(is_fed)).cloned().collect()
+        self.builds
+            .populating
+            .values()
+            .filter(|build| build.index().is_some_and(is_affected))
+            .cloned()
+            .collect()
     }
 
     /// Returns whether an index is still populating here that another version has installed.
@@ -141,9 +146,11 @@ impl Graph {
 
     fn may_insert(&self, effect: &Effect, entity: EntityKind, keys: &[KeyId]) -> bool {
         match (effect, entity) {
-            (Effect::CreateNode { labels, .. }, EntityKind::Node(own)) => labels.contains(&own),
-            (Effect::AddLabel { label, .. }, EntityKind::Node(own)) => *label == own,
-            (Effect::CreateRelationship { type_id, .. }, EntityKind::Relationship(own)) => *type_id == own,
+            (Effect::CreateNode { labels, .. }, EntityKind::Node(indexed)) => labels.contains(&indexed),
+            (Effect::AddLabel { label, .. }, EntityKind::Node(indexed)) => *label == indexed,
+            (Effect::CreateRelationship { type_id, .. }, EntityKind::Relationship(indexed)) => {
+                *type_id == indexed
+            }
             (Effect::SetNodeProperty { id: NodeId(id), key, .. }, EntityKind::Node(_))
             | (
                 Effect::SetRelationshipProperty { id: RelationshipId(id), key, .. },
@@ -178,7 +185,9 @@ impl Graph {
         let source = target.source_in(self);
         let is_small = || {
             let mut values = source.scan(&|_| true).flat_map(|id| source.values(id));
-            values.try_fold(INLINE_BYTES_MAX, |left, value| left.checked_sub(property_bytes(value))).is_some()
+            values
+                .try_fold(INLINE_BYTES_MAX, |budget, value| budget.checked_sub(property_bytes(value)))
+                .is_some()
         };
         self.builds.registry.is_some() && (source.len() > INLINE_ENTITIES_MAX || !is_small())
     }

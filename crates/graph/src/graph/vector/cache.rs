@@ -27,23 +27,23 @@ const UNSAVED_DIVISORS: (usize, usize) = (50, 4);
 
 /// An HNSW graph together with the vectors that it contains.
 #[derive(Clone)]
-pub(super) struct Built {
+pub(super) struct BuiltGraph {
     pub(super) hnsw: Hnsw,
     pub(super) vectors: Vectors,
     /// The number of changes applied, including to the graphs it replaced.
     changes: usize,
 }
 
-impl Built {
+impl BuiltGraph {
     fn new(similarity: Similarity) -> Self {
-        Built { hnsw: Hnsw::new(similarity), vectors: Vectors::new(), changes: 0 }
+        BuiltGraph { hnsw: Hnsw::new(similarity), vectors: Vectors::new(), changes: 0 }
     }
 
-    /// Applies a batch of the changes leading to `wanted`. Returns true if none remain.
-    fn advance(&mut self, wanted: &Vectors) -> bool {
+    /// Applies a batch of the changes leading to `target`. Returns true if none remain.
+    fn advance(&mut self, target: &Vectors) -> bool {
         let before = self.vectors.clone();
-        let mut changes = before.diff(wanted);
-        for change in changes.by_ref().take(STEP_CHANGES_MIN.max(wanted.len() / STEPS_PER_BUILD_MAX)) {
+        let mut changes = before.diff(target);
+        for change in changes.by_ref().take(STEP_CHANGES_MIN.max(target.len() / STEPS_PER_BUILD_MAX)) {
             self.changes += 1;
             match change {
                 DiffItem::Add(id, vector) | DiffItem::Update { new: (id, vector), .. } => {
@@ -59,7 +59,7 @@ impl Built {
         let is_complete = changes.next().is_none();
         if is_complete {
             // The maps are equal. Sharing the tree with the views lets a comparison with them skip most of it.
-            self.vectors = wanted.clone();
+            self.vectors = target.clone();
         }
         is_complete
     }
@@ -67,15 +67,15 @@ impl Built {
 
 #[derive(Default)]
 struct CacheState {
-    built: Option<Arc<Built>>,
+    built: Option<Arc<BuiltGraph>>,
     /// The newest committed vectors. Empty if they are too few for an HNSW graph.
-    wanted: Vectors,
-    /// The transaction number at which `wanted` was set.
-    wanted_at: u64,
+    target: Vectors,
+    /// The transaction number at which `target` was set.
+    target_at: u64,
     /// The oldest transaction number whose vectors may be missing in `built`. None if none are missing.
     behind_since: Option<u64>,
     has_builder: bool,
-    /// `Built::changes` when the graph was last saved or loaded.
+    /// `BuiltGraph::changes` when the graph was last saved or loaded.
     saved_changes: usize,
 }
 
@@ -88,7 +88,7 @@ impl Cache {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn built(&self) -> Option<Arc<Built>> {
+    pub(super) fn built(&self) -> Option<Arc<BuiltGraph>> {
         self.lock().built.clone()
     }
 
@@ -101,14 +101,14 @@ impl Cache {
         similarity: Similarity,
     ) -> Option<HnswBuilder> {
         let mut state = self.lock();
-        state.wanted_at = transaction;
+        state.target_at = transaction;
         // Hysteresis: keep the HNSW graph down to half the build threshold to avoid repeated rebuilds.
-        let len_min = if state.wanted.is_empty() { APPROXIMATE_MIN } else { APPROXIMATE_MIN / 2 };
-        let wanted = if vectors.len() < len_min { Vectors::new() } else { vectors.clone() };
-        if wanted.ptr_eq(&state.wanted) || (wanted.is_empty() && state.wanted.is_empty()) {
+        let len_min = if state.target.is_empty() { APPROXIMATE_MIN } else { APPROXIMATE_MIN / 2 };
+        let target = if vectors.len() < len_min { Vectors::new() } else { vectors.clone() };
+        if target.ptr_eq(&state.target) || (target.is_empty() && state.target.is_empty()) {
             return None;
         }
-        let _before = std::mem::replace(&mut state.wanted, wanted);
+        let _before = std::mem::replace(&mut state.target, target);
         state.behind_since.get_or_insert(transaction);
         let had_builder = std::mem::replace(&mut state.has_builder, true);
         drop(state);
@@ -126,10 +126,10 @@ impl Cache {
         if !state.has_builder || state.behind_since.is_none_or(|since| since > transaction) {
             return 0;
         }
-        let (built, wanted) = (state.built.clone(), state.wanted.clone());
+        let (built, target) = (state.built.clone(), state.target.clone());
         drop(state);
-        built.map_or(wanted.len(), |built| {
-            built.vectors.diff(&wanted).filter(|change| !matches!(change, DiffItem::Remove(..))).count()
+        built.map_or(target.len(), |built| {
+            built.vectors.diff(&target).filter(|change| !matches!(change, DiffItem::Remove(..))).count()
         })
     }
 }
@@ -152,7 +152,7 @@ pub struct HnswBuilder {
     pub space: (IndexId, usize),
     similarity: Similarity,
     /// A new HNSW graph, which replaces one with many vacant points when it is complete.
-    replacement: Option<Built>,
+    replacement: Option<BuiltGraph>,
 }
 
 impl HnswBuilder {
@@ -160,7 +160,7 @@ impl HnswBuilder {
     pub fn unbuilt_at(&self) -> Option<u64> {
         let cache = self.cache.upgrade()?;
         let state = cache.lock();
-        state.built.is_none().then_some(state.wanted_at)
+        state.built.is_none().then_some(state.target_at)
     }
 
     /// Resumes from any earlier output of [`HnswBuilder::save`].
@@ -169,10 +169,10 @@ impl HnswBuilder {
     /// The data is corrupt, or most vectors have since changed.
     pub fn load(&mut self, bytes: &[u8]) -> Result<(), FormatError> {
         let Some(cache) = self.cache.upgrade() else { return Ok(()) };
-        let wanted = cache.lock().wanted.clone();
-        let (hnsw, mut vectors) = (Hnsw::decode(bytes, self.similarity, &wanted)?, wanted.clone());
-        wanted.keys().filter(|id| !hnsw.contains(**id)).for_each(|id| drop(vectors.remove(id)));
-        cache.lock().built = Some(Arc::new(Built { hnsw, vectors, changes: 0 }));
+        let target = cache.lock().target.clone();
+        let (hnsw, mut vectors) = (Hnsw::decode(bytes, self.similarity, &target)?, target.clone());
+        target.keys().filter(|id| !hnsw.contains(**id)).for_each(|id| drop(vectors.remove(id)));
+        cache.lock().built = Some(Arc::new(BuiltGraph { hnsw, vectors, changes: 0 }));
         Ok(())
     }
 
@@ -185,9 +185,9 @@ impl HnswBuilder {
         let built = state
             .built
             .clone()
-            .filter(|built| built.changes.abs_diff(state.saved_changes) > state.wanted.len() / divisor)?;
+            .filter(|built| built.changes.abs_diff(state.saved_changes) > state.target.len() / divisor)?;
         state.saved_changes = built.changes;
-        let (transaction, mut bytes) = (state.wanted_at, Vec::new());
+        let (transaction, mut bytes) = (state.target_at, Vec::new());
         drop(state);
         built.hnsw.encode(&mut bytes);
         Some((transaction, bytes))
@@ -203,14 +203,14 @@ impl HnswBuilder {
             return BuildProgress::Finished;
         }
         // `before` keeps the old version alive, so that it is not freed under the lock.
-        let (before, wanted, wanted_at) = (state.built.clone(), state.wanted.clone(), state.wanted_at);
+        let (before, target, target_at) = (state.built.clone(), state.target.clone(), state.target_at);
         drop(state);
-        let (built, is_complete) = self.advance(before.as_deref(), &wanted);
+        let (built, is_complete) = self.advance(before.as_deref(), &target);
         let built = Arc::new(built);
         let mut state = cache.lock();
         state.built = Some(built);
         if is_complete {
-            state.behind_since = (!state.wanted.ptr_eq(&wanted)).then_some(wanted_at + 1);
+            state.behind_since = (!state.target.ptr_eq(&target)).then_some(target_at + 1);
         }
         if is_complete && self.replacement.is_none() {
             BuildProgress::CaughtUp
@@ -219,14 +219,14 @@ impl HnswBuilder {
         }
     }
 
-    fn advance(&mut self, before: Option<&Built>, wanted: &Vectors) -> (Built, bool) {
-        let empty = || Built::new(self.similarity);
-        let mut built = before.filter(|_| !wanted.is_empty()).cloned().unwrap_or_else(empty);
-        let is_complete = built.advance(wanted);
+    fn advance(&mut self, before: Option<&BuiltGraph>, target: &Vectors) -> (BuiltGraph, bool) {
+        let empty = || BuiltGraph::new(self.similarity);
+        let mut built = before.filter(|_| !target.is_empty()).cloned().unwrap_or_else(empty);
+        let is_complete = built.advance(target);
         let replacement = self.replacement.take();
         if built.hnsw.needs_rebuild() {
             let mut replacement = replacement.unwrap_or_else(empty);
-            let is_ready = replacement.advance(wanted);
+            let is_ready = replacement.advance(target);
             // Under sustained writes the replacement may never complete. Adopt it anyway once it has many
             // vacant points itself, to bound memory.
             if is_ready || replacement.hnsw.needs_rebuild() {
@@ -239,7 +239,7 @@ impl HnswBuilder {
     }
 }
 
-/// If a builder ends before its work is done, the next change of the index gets a new one.
+/// If a builder is dropped early, the next index change starts a new one.
 impl Drop for HnswBuilder {
     fn drop(&mut self) {
         if let Some(cache) = self.cache.upgrade() {

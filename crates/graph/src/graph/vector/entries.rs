@@ -16,12 +16,12 @@ use crate::{
 
 /// The vectors of one dimension. An index without declared dimensions can have several spaces.
 #[derive(Clone, Default)]
-pub(super) struct Space {
+pub(super) struct VectorSpace {
     pub(super) vectors: Vectors,
     pub(super) cache: Arc<Cache>,
 }
 
-impl Drop for Space {
+impl Drop for VectorSpace {
     fn drop(&mut self) {
         if Arc::strong_count(&self.cache) == 1 {
             reclaim(self.vectors.len() as u64, || (take(&mut self.vectors), take(&mut self.cache)));
@@ -37,7 +37,7 @@ pub(crate) struct VectorIndex {
     dimensions: Option<u32>,
     pub(super) similarity: Similarity,
     /// Nonempty spaces by dimension.
-    pub(super) spaces: OrdMap<usize, Space>,
+    pub(super) spaces: OrdMap<usize, VectorSpace>,
 }
 
 /// All vector indexes of a graph. None if empty, which makes most graphs cheaper to clone.
@@ -120,7 +120,7 @@ impl VectorIndex {
             ValueRef::FloatList(list) => Vector::new(list.to_singles())?,
             other => Vector::from_value(&other.to_value())?,
         };
-        let fits = self.dimensions.is_none_or(|wanted| wanted as usize == vector.numbers().len());
+        let fits = self.dimensions.is_none_or(|expected| expected as usize == vector.numbers().len());
         (fits && vector.is_comparable(self.similarity)).then_some(vector)
     }
 
@@ -151,9 +151,10 @@ impl VectorIndex {
             (EntityKind::Node(_), Effect::SetNodeProperty { id, key, .. }) => {
                 (*key == self.key).then_some(id.0)
             }
-            (EntityKind::Node(own), Effect::AddLabel { id, label } | Effect::RemoveLabel { id, label }) => {
-                (*label == own).then_some(id.0)
-            }
+            (
+                EntityKind::Node(indexed),
+                Effect::AddLabel { id, label } | Effect::RemoveLabel { id, label },
+            ) => (*label == indexed).then_some(id.0),
             (EntityKind::Node(_), _) => None,
             (_, Effect::CreateRelationship { id, .. } | Effect::DeleteRelationship { id }) => Some(id.0),
             (_, Effect::SetRelationshipProperty { id, key, .. }) => (*key == self.key).then_some(id.0),
@@ -194,7 +195,7 @@ impl Graph {
     pub fn request_vector_builds(&self) -> Vec<HnswBuilder> {
         let mut builders = Vec::new();
         for index in self.vectors.all() {
-            for (length, Space { vectors, cache }) in &index.spaces {
+            for (length, VectorSpace { vectors, cache }) in &index.spaces {
                 builders.extend(cache.request(
                     vectors,
                     (index.id, *length),

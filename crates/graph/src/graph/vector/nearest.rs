@@ -7,7 +7,7 @@ use std::collections::BinaryHeap;
 
 use imbl::ordmap::DiffItem;
 
-use super::entries::Space;
+use super::entries::VectorSpace;
 use super::hnsw::Beam;
 use super::{APPROXIMATE_MIN, Vector};
 use crate::schema::Similarity;
@@ -74,7 +74,7 @@ impl Nearest<'_> {
 
     /// Adds the HNSW results as candidates and returns the entities missing from the HNSW graph. Adds nothing
     /// and returns None if a full scan is needed.
-    fn approximate(&mut self, space: &Space) -> Option<Vec<u64>> {
+    fn approximate(&mut self, space: &VectorSpace) -> Option<Vec<u64>> {
         let VectorSearch { query, count, is_exact, candidates, among, filter } = self.search;
         let len = among.map_or(usize::MAX, <[u64]>::len).min(space.vectors.len());
         let width = candidates.unwrap_or(2 * count.min(len) + EXTRA_CANDIDATES).max(count);
@@ -126,7 +126,7 @@ impl Graph {
         let (Some(index), Some(space)) = (index, space) else { return Ok(Vec::new()) };
         let filter = &|id: u64| {
             search.among.is_none_or(|among| among.binary_search(&id).is_ok())
-                && (!self.is_restricted() || self.sees_values(index.entity, id, &[index.key]))
+                && (!self.is_restricted() || self.can_read_values(index.entity, id, &[index.key]))
                 && (search.filter)(id)
         };
         let similarity = index.similarity;

@@ -97,12 +97,12 @@ impl Quantized {
         let (step, factor) = (f64::from(largest) / 127.0, 127.0 / f64::from(largest));
         let bytes: Arc<[i8]> =
             numbers.iter().map(|x| (f64::from(*x) * factor + ROUNDING).to_bits() as i8).collect();
-        let lost = sum(numbers, numbers, |x, _| (x - (x * factor + ROUNDING - ROUNDING) * step).powi(2));
+        let residual = sum(numbers, numbers, |x, _| (x - (x * factor + ROUNDING - ROUNDING) * step).powi(2));
         let scale = if similarity == Similarity::Cosine { vector.square.sqrt().recip() } else { 1.0 };
         let unit = step * scale;
         let square = unit * unit * byte_product(&bytes, &bytes);
         // The second term covers the rounding errors of `distance` itself.
-        let error = lost.sqrt() * scale + square.sqrt() * 1e-7;
+        let error = residual.sqrt() * scale + square.sqrt() * 1e-7;
         Quantized { vector: vector.clone(), bytes, unit, square, error }
     }
 

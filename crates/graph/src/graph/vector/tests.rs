@@ -123,7 +123,7 @@ fn searches_are_correct_before_during_and_after_the_build() {
 }
 
 #[test]
-fn each_version_finds_its_own_vectors_whichever_one_was_built() {
+fn results_match_the_version_despite_a_stale_cache() {
     let mut draft = indexed(Similarity::Euclidean, |id| point(id, 0.0));
     let old = draft.view();
     let change = |id: u64| match id / 3 % 6 {

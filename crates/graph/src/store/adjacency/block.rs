@@ -1,12 +1,12 @@
 //! The relationships of one type and one direction at the 32 nodes of a page.
 //!
 //! The entries of all these nodes are stored in one array (compressed sparse rows). A node with more than
-//! `INLINE_MAX` entries has a [`Group`] of its own instead, which limits what a change has to copy.
+//! `INLINE_MAX` entries has its own [`Group`] instead, which limits what a change has to copy.
 
 use triomphe::{Arc, HeaderSlice};
 
 use super::group::Group;
-use crate::store::prefetch::{Counted, prefetch};
+use crate::store::prefetch::{RefCounted, prefetch};
 use crate::store::slots::rank;
 use crate::{Adjacent, TypeId};
 
@@ -85,7 +85,7 @@ fn shift(content: &mut Content, slot: usize, from: usize, change: i16) {
     }
 }
 
-impl Counted for Block {
+impl RefCounted for Block {
     #[inline(always)]
     fn prefetch_count(&self) {
         self.content.prefetch_count();
@@ -100,7 +100,7 @@ impl Block {
         let (mut pairs, mut present) = (pairs.peekable(), 0);
         for slot in 0..SLOTS {
             let start = entries.len();
-            while let Some((_, entry)) = pairs.next_if(|(own, _)| *own == slot) {
+            while let Some((_, entry)) = pairs.next_if(|(existing, _)| *existing == slot) {
                 entries.push(entry);
                 present |= 1 << slot;
             }
@@ -152,11 +152,11 @@ impl Block {
         }
     }
 
-    /// Returns the content for writing, with capacity for `more` entries. Content that is shared or mostly
+    /// Returns the content for writing, with capacity for `additional` entries. Content that is shared or mostly
     /// unused is copied first.
-    fn own(&mut self, more: usize) -> &mut Content {
+    fn make_mut(&mut self, additional: usize) -> &mut Content {
         let Content { header, slice } = &*self.content;
-        let needed = header.len() + more;
+        let needed = header.len() + additional;
         if !self.content.is_unique() || needed > slice.len() || 4 * (needed + 1) < slice.len() {
             self.content = allocate(header.clone(), slice, capacity_for(needed));
         }
@@ -165,7 +165,7 @@ impl Block {
 
     pub(super) fn insert(&mut self, slot: usize, entry: Adjacent) {
         self.present |= 1 << slot;
-        let content = self.own(1);
+        let content = self.make_mut(1);
         let (range, group) = (content.header.range(slot), content.header.group_position(slot));
         if range.len() == INLINE_MAX {
             content.header.groups.insert(group, Group::from_sorted(&content.slice[range.clone()]));
@@ -182,7 +182,7 @@ impl Block {
 
     /// Removes an entry. Returns false if it was not present.
     pub(super) fn remove(&mut self, slot: usize, entry: Adjacent) -> bool {
-        let content = self.own(0);
+        let content = self.make_mut(0);
         let header = &mut content.header;
         if header.grouped >> slot & 1 == 1 {
             let group = header.group_position(slot);

@@ -50,7 +50,7 @@ impl Group {
 
     pub(super) fn insert(&mut self, entry: Adjacent) {
         match self {
-            Group::Small(entries) if entries.len() < SMALL_MAX => *entries = with(entries, entry),
+            Group::Small(entries) if entries.len() < SMALL_MAX => *entries = with_entry(entries, entry),
             Group::Small(entries) => {
                 let mut tree = GroupTree::from_sorted(entries);
                 tree.insert(entry);
@@ -62,7 +62,7 @@ impl Group {
 
     pub(super) fn remove(&mut self, entry: Adjacent) -> bool {
         match self {
-            Group::Small(entries) => match without(entries, entry) {
+            Group::Small(entries) => match without_entry(entries, entry) {
                 Some(rest) => {
                     *entries = rest;
                     true
@@ -74,12 +74,12 @@ impl Group {
     }
 }
 
-fn with(entries: &[Adjacent], entry: Adjacent) -> Arc<[Adjacent]> {
+fn with_entry(entries: &[Adjacent], entry: Adjacent) -> Arc<[Adjacent]> {
     let at = entries.partition_point(|e| *e < entry);
     entries[..at].iter().copied().chain([entry]).chain(entries[at..].iter().copied()).collect()
 }
 
-fn without(entries: &[Adjacent], entry: Adjacent) -> Option<Arc<[Adjacent]>> {
+fn without_entry(entries: &[Adjacent], entry: Adjacent) -> Option<Arc<[Adjacent]>> {
     let at = entries.binary_search(&entry).ok()?;
     Some(entries[..at].iter().chain(&entries[at + 1..]).copied().collect())
 }
@@ -96,11 +96,11 @@ pub(super) struct GroupTree {
 pub(super) struct Branch {
     /// The smallest entry in this branch.
     first: Adjacent,
-    below: Below,
+    child: Child,
 }
 
 #[derive(Clone)]
-enum Below {
+enum Child {
     Chunk(Arc<Vec<Adjacent>>),
     Branches(Arc<Vec<Branch>>),
 }
@@ -108,9 +108,9 @@ enum Below {
 impl GroupTree {
     fn from_sorted(entries: &[Adjacent]) -> Self {
         let leaf =
-            |chunk: &[Adjacent]| Branch { first: chunk[0], below: Below::Chunk(Arc::new(chunk.to_vec())) };
+            |chunk: &[Adjacent]| Branch { first: chunk[0], child: Child::Chunk(Arc::new(chunk.to_vec())) };
         let inner =
-            |all: &[Branch]| Branch { first: all[0].first, below: Below::Branches(Arc::new(all.to_vec())) };
+            |all: &[Branch]| Branch { first: all[0].first, child: Child::Branches(Arc::new(all.to_vec())) };
         let mut root: Vec<_> = entries.chunks(CHUNK_MAX).map(leaf).collect();
         while root.len() > FAN_OUT_MAX {
             root = root.chunks(FAN_OUT_MAX).map(inner).collect();
@@ -123,29 +123,29 @@ impl GroupTree {
         loop {
             let at = branch_for(branches, entry);
             next = branches.get(at + 1).map(|branch| branch.first).or(next);
-            match &branches[at].below {
-                Below::Chunk(entries) => return (entries, next),
-                Below::Branches(children) => branches = children,
+            match &branches[at].child {
+                Child::Chunk(entries) => return (entries, next),
+                Child::Branches(children) => branches = children,
             }
         }
     }
 
     fn insert(&mut self, entry: Adjacent) {
         let root = Arc::make_mut(&mut self.root);
-        insert_below(root, entry);
+        insert_into(root, entry);
         if root.len() > FAN_OUT_MAX {
             let right = root.split_off(root.len() / 2);
             let left = std::mem::take(root);
             *root = [left, right]
                 .into_iter()
-                .map(|half| Branch { first: half[0].first, below: Below::Branches(Arc::new(half)) })
+                .map(|half| Branch { first: half[0].first, child: Child::Branches(Arc::new(half)) })
                 .collect();
         }
         self.len += 1;
     }
 
     fn remove(&mut self, entry: Adjacent) -> bool {
-        let removed = remove_below(Arc::make_mut(&mut self.root), entry);
+        let removed = remove_from(Arc::make_mut(&mut self.root), entry);
         self.len -= u64::from(removed);
         removed
     }
@@ -155,37 +155,37 @@ fn branch_for(branches: &[Branch], entry: Adjacent) -> usize {
     branches.partition_point(|branch| branch.first <= entry).saturating_sub(1)
 }
 
-fn insert_below(branches: &mut Vec<Branch>, entry: Adjacent) {
+fn insert_into(branches: &mut Vec<Branch>, entry: Adjacent) {
     if branches.is_empty() {
-        branches.push(Branch { first: entry, below: Below::Chunk(Arc::new(vec![entry])) });
+        branches.push(Branch { first: entry, child: Child::Chunk(Arc::new(vec![entry])) });
         return;
     }
     let at = branch_for(branches, entry);
     let branch = &mut branches[at];
     branch.first = branch.first.min(entry);
-    let split = match &mut branch.below {
-        Below::Chunk(chunk) => {
+    let split = match &mut branch.child {
+        Child::Chunk(chunk) => {
             let chunk = Arc::make_mut(chunk);
             let position = chunk.partition_point(|e| *e < entry);
             // Ids grow, so most inserts go to the end of a chunk. A chunk that overflows there stays full and
             // the new entry starts the next chunk; any other chunk that overflows is split in half.
-            let cut = if position == chunk.len() { chunk.len() } else { chunk.len() / 2 };
+            let split_at = if position == chunk.len() { chunk.len() } else { chunk.len() / 2 };
             if chunk.len() == chunk.capacity() {
                 chunk.reserve_exact(16 - chunk.len() % 16); // Doubling would leave much of the memory unused.
             }
             chunk.insert(position, entry);
             (chunk.len() > CHUNK_MAX).then(|| {
-                let right = chunk.split_off(cut);
+                let right = chunk.split_off(split_at);
                 *chunk = chunk.to_vec(); // Frees the spare capacity.
-                Branch { first: right[0], below: Below::Chunk(Arc::new(right)) }
+                Branch { first: right[0], child: Child::Chunk(Arc::new(right)) }
             })
         }
-        Below::Branches(children) => {
+        Child::Branches(children) => {
             let children = Arc::make_mut(children);
-            insert_below(children, entry);
+            insert_into(children, entry);
             (children.len() > FAN_OUT_MAX).then(|| {
                 let right = children.split_off(children.len() / 2);
-                Branch { first: right[0].first, below: Below::Branches(Arc::new(right)) }
+                Branch { first: right[0].first, child: Child::Branches(Arc::new(right)) }
             })
         }
     };
@@ -194,13 +194,13 @@ fn insert_below(branches: &mut Vec<Branch>, entry: Adjacent) {
     }
 }
 
-fn remove_below(branches: &mut Vec<Branch>, entry: Adjacent) -> bool {
+fn remove_from(branches: &mut Vec<Branch>, entry: Adjacent) -> bool {
     if branches.is_empty() {
         return false;
     }
     let at = branch_for(branches, entry);
-    let (removed, first) = match &mut branches[at].below {
-        Below::Chunk(chunk) => match chunk.binary_search(&entry) {
+    let (removed, first) = match &mut branches[at].child {
+        Child::Chunk(chunk) => match chunk.binary_search(&entry) {
             Ok(position) => {
                 let chunk = Arc::make_mut(chunk);
                 chunk.remove(position);
@@ -211,9 +211,9 @@ fn remove_below(branches: &mut Vec<Branch>, entry: Adjacent) -> bool {
             }
             Err(_) => return false,
         },
-        Below::Branches(children) => {
+        Child::Branches(children) => {
             let children = Arc::make_mut(children);
-            (remove_below(children, entry), children.first().map(|branch| branch.first))
+            (remove_from(children, entry), children.first().map(|branch| branch.first))
         }
     };
     match first {

@@ -13,7 +13,7 @@ use triomphe::Arc;
 use self::block::{Block, Entries, SLOTS};
 use self::group::Group;
 use super::pages::{Pages, make_slice_mut};
-use super::prefetch::{Counted, prefetch};
+use super::prefetch::{RefCounted, prefetch};
 use super::relationships::Relationships;
 use crate::{Adjacent, Direction, NodeId, RelationshipEnds, RelationshipId, TypeId};
 
@@ -38,7 +38,7 @@ impl Default for AdjacencyPage {
     }
 }
 
-impl Counted for AdjacencyPage {
+impl RefCounted for AdjacencyPage {
     #[inline(always)]
     fn prefetch_count(&self) {
         match self {
@@ -102,7 +102,7 @@ struct EntryBucket {
     entries: Vec<(u32, Adjacent)>,
 }
 
-impl Counted for EntryBucket {}
+impl RefCounted for EntryBucket {}
 
 fn buckets(relationships: &Relationships, direction: Direction) -> Pages<EntryBucket> {
     let mut buckets = Pages::<EntryBucket>::default();
@@ -111,9 +111,9 @@ fn buckets(relationships: &Relationships, direction: Direction) -> Pages<EntryBu
     });
     relationships.for_each(|id, ends| {
         let (node, neighbor) = node_and_neighbor(ends, direction);
-        let (bucket, within) = (buckets.get_mut(node.0 / BUCKET_NODES), (node.0 % BUCKET_NODES) as u32);
+        let (bucket, offset) = (buckets.get_mut(node.0 / BUCKET_NODES), (node.0 % BUCKET_NODES) as u32);
         let position =
-            (within / SLOTS as u32) << 24 | u32::from(ends.type_id.0) << 8 | (within % SLOTS as u32);
+            (offset / SLOTS as u32) << 24 | u32::from(ends.type_id.0) << 8 | (offset % SLOTS as u32);
         bucket.entries.reserve_exact(bucket.count - bucket.entries.len());
         bucket.entries.push((position, Adjacent::new(neighbor, RelationshipId(id))));
     });
@@ -170,7 +170,7 @@ impl Adjacency {
         is_removed
     }
 
-    /// Returns the blocks of a node's page: that of one type, or all if `type_id` is None.
+    /// Returns the blocks of a node's page for one type, or for all if `type_id` is None.
     #[inline(always)]
     fn blocks(&self, node: NodeId, type_id: Option<TypeId>) -> &[Block] {
         let blocks = self.pages.get(node.0 / SLOTS as u64).map_or(&[][..], AdjacencyPage::blocks);
@@ -293,7 +293,7 @@ mod tests {
         (NodeId(node.into()), TypeId(type_id as u16), entry)
     }
 
-    fn assert_holds(adjacency: &Adjacency, ids: impl Iterator<Item = u32>) {
+    fn assert_contents(adjacency: &Adjacency, ids: impl Iterator<Item = u32>) {
         let (mut expected, mut found) = (ids.map(link).collect::<Vec<_>>(), Vec::new());
         expected.sort();
         for node in (0..=3_000).map(NodeId) {
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_stay_sorted_and_complete_in_every_version_however_they_were_added() {
+    fn entries_are_sorted_and_complete_in_every_version() {
         let (mut inserted, mut records) = (Adjacency::default(), Relationships::default());
         for (node, type_id, entry) in (0..COUNT).map(link) {
             inserted.insert(node, type_id, entry);
@@ -325,12 +325,12 @@ mod tests {
                 for (node, type_id, entry) in (round..COUNT).step_by(3).map(link) {
                     assert!(new.remove(node, type_id, entry) && !new.remove(node, type_id, entry));
                 }
-                assert_holds(&new, (0..COUNT).filter(|id| id % 3 > round));
+                assert_contents(&new, (0..COUNT).filter(|id| id % 3 > round));
             }
             new = old.clone();
             (COUNT..2 * COUNT).map(link).for_each(|(node, type_id, entry)| new.insert(node, type_id, entry));
-            assert_holds(&new, 0..2 * COUNT);
-            assert_holds(&old, 0..COUNT);
+            assert_contents(&new, 0..2 * COUNT);
+            assert_contents(&old, 0..COUNT);
         }
     }
 }

@@ -12,7 +12,7 @@ use super::entities::{ExportedNode, ExportedRelationship, Subgraph};
 use super::json::JsonWriter;
 use super::{BATCH_ROWS, Selection, check_growth, property_text};
 use crate::exchange::Progress;
-use crate::native::Opened;
+use crate::native::OpenResult;
 use crate::option_map::OptionMap;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -35,7 +35,7 @@ enum CsvRecords {
     },
     /// The entities that are not written yet, and the property keys of nodes and of relationships.
     Entities {
-        left: Subgraph,
+        pending: Subgraph,
         keys: [BTreeSet<Arc<str>>; 2],
     },
 }
@@ -56,7 +56,7 @@ pub fn export(
     selection: Selection<'_>,
     mut options: OptionMap,
     context: &mut dyn ProcedureContext,
-) -> Opened {
+) -> OpenResult {
     let mut export = CsvExport {
         records: None,
         out: String::new(),
@@ -73,16 +73,16 @@ pub fn export(
         export.records = Some(CsvRecords::Result { cursor: context.query(&query)?, batch: VecDeque::new() });
         query.fields.to_vec()
     } else {
-        let left = selection.subgraph(options, context)?;
-        export.progress.source = left.source();
-        let keys = property_keys(&left, context)?;
+        let pending = selection.subgraph(options, context)?;
+        export.progress.source = pending.source();
+        let keys = property_keys(&pending, context)?;
         let fixed = [&["_id", "_labels"][..], &["_start", "_end", "_type"]];
         let header = fixed
             .iter()
             .zip(&keys)
             .flat_map(|(names, keys)| names.iter().map(|name| Arc::from(*name)).chain(keys.iter().cloned()));
         let header = header.collect();
-        export.records = Some(CsvRecords::Entities { left, keys });
+        export.records = Some(CsvRecords::Entities { pending, keys });
         header
     };
     export.write(header.iter().map(|name| Some(name.to_string())).collect(), context)?;
@@ -141,14 +141,14 @@ impl CsvExport {
                 let Some(rows) = cursor.next(context)? else { return Ok(None) };
                 *batch = rows.into();
             },
-            Some(CsvRecords::Entities { left, keys: [of_nodes, of_relationships] }) => {
-                if let Some(id) = left.nodes.pop_first() {
+            Some(CsvRecords::Entities { pending, keys: [node_keys, relationship_keys] }) => {
+                if let Some(id) = pending.nodes.pop_first() {
                     let node = ExportedNode::read(id, context)?;
                     progress.count_node(node.properties.len());
                     let record = vec![Some(id.0.to_string()), Some(node.joined_labels())];
-                    (record, node.properties, of_nodes, 3 + of_relationships.len())
+                    (record, node.properties, node_keys, 3 + relationship_keys.len())
                 } else {
-                    let Some(id) = left.relationships.pop_first() else { return Ok(None) };
+                    let Some(id) = pending.relationships.pop_first() else { return Ok(None) };
                     let relationship = ExportedRelationship::read(id, context)?;
                     progress.count_relationship(relationship.properties.len());
                     let fixed = [
@@ -156,8 +156,8 @@ impl CsvExport {
                         relationship.end.0.to_string(),
                         relationship.type_name.to_string(),
                     ];
-                    let record = repeat_n(None, 2 + of_nodes.len()).chain(fixed.map(Some)).collect();
-                    (record, relationship.properties, of_relationships, 0)
+                    let record = repeat_n(None, 2 + node_keys.len()).chain(fixed.map(Some)).collect();
+                    (record, relationship.properties, relationship_keys, 0)
                 }
             }
         };

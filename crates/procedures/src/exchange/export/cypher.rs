@@ -15,7 +15,7 @@ use super::cypher_text::{labels, literal_bytes, map, name};
 use super::entities::{ExportedNode, ExportedRelationship, Subgraph};
 use super::{BATCH_ROWS, Selection, check_growth};
 use crate::exchange::Progress;
-use crate::native::{Opened, failed};
+use crate::native::{OpenResult, failed};
 use crate::option_map::{OptionMap, string_of, strings_of};
 
 /// The label, the key and the constraint by which a script finds nodes without a unique key.
@@ -47,7 +47,7 @@ struct UniqueKey {
 
 struct CypherExport {
     /// The entities that are not written yet.
-    left: Subgraph,
+    pending: Subgraph,
     is_done: bool,
     shell: [&'static str; 3],
     /// `CREATE` or `MERGE`.
@@ -71,7 +71,7 @@ pub fn export(
     selection: Selection<'_>,
     mut options: OptionMap,
     context: &mut dyn ProcedureContext,
-) -> Opened {
+) -> OpenResult {
     let shell = options.choice("format", SHELLS)?;
     let verb = options.choice("cypherFormat", &[("create", "CREATE"), ("updateAll", "MERGE")])?;
     let mut optimizations = OptionMap::new(&options.map("useOptimizations")?, context);
@@ -84,10 +84,10 @@ pub fn export(
         options.always_true(key)?;
     }
     let batch_size = options.count("batchSize", BATCH_ROWS)? as i64;
-    let left = selection.subgraph(options, context)?;
+    let pending = selection.subgraph(options, context)?;
     let mut export = CypherExport {
-        progress: Progress { batch_size, ..Progress::new("cypher", left.source()) },
-        left,
+        progress: Progress { batch_size, ..Progress::new("cypher", pending.source()) },
+        pending,
         is_done: false,
         shell,
         verb,
@@ -115,7 +115,7 @@ impl CypherExport {
     /// Writes the indexes and constraints: all of them, or those on the labels and types that are exported.
     fn write_schema(
         &mut self,
-        is_whole: bool,
+        is_full_export: bool,
         if_not_exists: bool,
         context: &mut dyn ProcedureContext,
     ) -> Result<(), ExecError> {
@@ -125,17 +125,17 @@ impl CypherExport {
         let key_of =
             |row: &Vec<Value>| Some(UniqueKey { label: string_of(&row[0])?, properties: strings(&row[1]) });
         self.unique_keys = fetch(keys, context)?.iter().filter_map(key_of).collect();
-        let (mut names, mut taken) = (BTreeSet::new(), BTreeSet::new());
-        for id in &self.left.nodes {
+        let (mut names, mut used) = (BTreeSet::new(), BTreeSet::new());
+        for id in &self.pending.nodes {
             let node = ExportedNode::read(*id, context)?;
             self.temporary_nodes += usize::from(self.key_of(&node).is_none());
-            taken.extend(node.properties.iter().map(|(key, _)| Arc::clone(key)));
+            used.extend(node.properties.iter().map(|(key, _)| Arc::clone(key)));
             names.extend(node.labels);
         }
-        for id in &self.left.relationships {
+        for id in &self.pending.relationships {
             let relationship = ExportedRelationship::read(*id, context)?;
             for end in [relationship.start, relationship.end] {
-                if !self.left.nodes.contains(&end)
+                if !self.pending.nodes.contains(&end)
                     && self.key_of(&ExportedNode::read(end, context)?).is_none()
                 {
                     let reason = "the script would not find an endpoint of a relationship, because that node is not \
@@ -152,20 +152,20 @@ impl CypherExport {
         {
             let query = format!("SHOW {listing} RETURN name, createStatement, labelsOrTypes ORDER BY name");
             for row in fetch(&query, context)? {
-                let (Some(own_name), Some(statement)) = (string_of(&row[0]), string_of(&row[1])) else {
+                let (Some(schema_name), Some(statement)) = (string_of(&row[0]), string_of(&row[1])) else {
                     continue;
                 };
-                taken.extend(strings(&row[2]).into_iter().chain([Arc::clone(&own_name)]));
-                if is_whole || strings(&row[2]).iter().any(|name| names.contains(name)) {
-                    let quoted = format!("`{}`", own_name.replace('`', "``"));
+                used.extend(strings(&row[2]).into_iter().chain([Arc::clone(&schema_name)]));
+                if is_full_export || strings(&row[2]).iter().any(|name| names.contains(name)) {
+                    let quoted = format!("`{}`", schema_name.replace('`', "``"));
                     let condition = if if_not_exists { " IF NOT EXISTS" } else { "" };
                     text +=
                         &format!("{};\n", statement.replacen(&quoted, &format!("{quoted}{condition}"), 1));
                 }
             }
         }
-        taken.extend(names);
-        self.temporary_names = TEMPORARY_NAMES.map(|name| unused(name, &taken));
+        used.extend(names);
+        self.temporary_names = TEMPORARY_NAMES.map(|name| unique_name(name, &used));
         if self.temporary_nodes > 0 {
             let ([label, key, name], condition) =
                 (&self.temporary_names, if if_not_exists { " IF NOT EXISTS" } else { "" });
@@ -202,8 +202,9 @@ impl CypherExport {
         };
         node.labels.retain(|other| other != label);
         let entries: Vec<_> = properties.iter().map(|key| format!("{0}: {row}.{0}", name(key))).collect();
-        let taken = properties.iter().filter_map(|key| Some((Arc::clone(key), node.properties.remove(key)?)));
-        (format!(":{}{{{}}}", name(label), entries.join(", ")), Map::from_pairs(taken))
+        let extracted =
+            properties.iter().filter_map(|key| Some((Arc::clone(key), node.properties.remove(key)?)));
+        (format!(":{}{{{}}}", name(label), entries.join(", ")), Map::from_pairs(extracted))
     }
 
     /// Returns the clauses that make a node from `row`, and that row.
@@ -215,14 +216,14 @@ impl CypherExport {
         let mut node = ExportedNode::read(id, context)?;
         self.progress.count_node(node.properties.len());
         let (pattern, key) = self.take_key(id, &mut node, "row.key");
-        let more =
+        let extra =
             if node.labels.is_empty() { String::new() } else { format!(" SET n{}", labels(&node.labels)) };
         let row = format!(
             "{{key:{}, properties:{}}}",
             literal(&key, context)?,
             literal(&node.properties, context)?
         );
-        Ok((format!("{} (n{pattern}) SET n += row.properties{more}", self.verb), row))
+        Ok((format!("{} (n{pattern}) SET n += row.properties{extra}", self.verb), row))
     }
 
     /// The same for a relationship.
@@ -271,8 +272,8 @@ impl CypherExport {
         let mut groups = BTreeMap::<String, Vec<String>>::new();
         while *remaining > 0 {
             let next = match part {
-                ScriptPart::Nodes => self.left.nodes.pop_first().map(|id| self.node(id, context)),
-                _ => self.left.relationships.pop_first().map(|id| self.relationship(id, context)),
+                ScriptPart::Nodes => self.pending.nodes.pop_first().map(|id| self.node(id, context)),
+                _ => self.pending.relationships.pop_first().map(|id| self.relationship(id, context)),
             };
             let Some((clauses, row)) = next.transpose()? else { break };
             groups.entry(clauses).or_default().push(row);
@@ -304,10 +305,10 @@ impl CypherExport {
     }
 }
 
-fn unused(name: &str, taken: &BTreeSet<Arc<str>>) -> String {
+fn unique_name(name: &str, used: &BTreeSet<Arc<str>>) -> String {
     let mut candidates =
         std::iter::once(name.to_owned()).chain((2..).map(|number: u64| format!("{name}{number}")));
-    candidates.find(|candidate| !taken.contains(candidate.as_str())).unwrap_or_default()
+    candidates.find(|candidate| !used.contains(candidate.as_str())).unwrap_or_default()
 }
 
 fn has_nan(value: &Value) -> bool {
@@ -336,19 +337,19 @@ impl RowCursor for CypherExport {
         let mut remaining = self.progress.batch_size;
         self.write_entities(ScriptPart::Nodes, &mut remaining, context)?;
         self.write_entities(ScriptPart::Relationships, &mut remaining, context)?;
-        self.is_done = self.left.nodes.is_empty() && self.left.relationships.is_empty();
+        self.is_done = self.pending.nodes.is_empty() && self.pending.relationships.is_empty();
         if self.is_done {
             self.write_cleanup();
         }
         self.progress.batches += 1;
         let parts = std::mem::take(&mut self.parts);
-        let whole = parts.concat();
-        check_growth(&whole, context)?;
+        let script = parts.concat();
+        check_growth(&script, context)?;
         let [schema, nodes, relationships, cleanup] =
             parts.map(|text| if self.separates_parts { text.into() } else { Value::Null });
-        let whole = if self.separates_parts { Value::Null } else { whole.into() };
+        let script = if self.separates_parts { Value::Null } else { script.into() };
         let first =
             [Value::Null, Value::Integer(self.progress.batches)].into_iter().chain(self.progress.counts());
-        Ok(Some(vec![first.chain([whole, nodes, relationships, schema, cleanup]).collect()]))
+        Ok(Some(vec![first.chain([script, nodes, relationships, schema, cleanup]).collect()]))
     }
 }

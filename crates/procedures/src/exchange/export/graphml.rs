@@ -10,7 +10,7 @@ use samyama_graph::{Map, Value};
 use super::entities::{ExportedNode, ExportedRelationship, Subgraph};
 use super::{Selection, check_growth, property_text};
 use crate::exchange::Progress;
-use crate::native::{Opened, failed, rows};
+use crate::native::{OpenResult, failed, rows};
 use crate::option_map::OptionMap;
 
 const PROLOG: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<graphml xmlns=\"http://graphml.graphdrawing.org/xmlns\" \
@@ -53,8 +53,8 @@ impl GraphmlKeys {
                 }
                 scalar => Some((name(scalar), None)),
             };
-            let known = self.types.entry(Arc::clone(key)).or_insert(found);
-            *known = match (*known, found) {
+            let existing = self.types.entry(Arc::clone(key)).or_insert(found);
+            *existing = match (*existing, found) {
                 (a, b) if a == b => a,
                 (None, list @ Some((_, Some(_)))) | (list @ Some((_, Some(_))), None) => list,
                 _ => Some(STRING),
@@ -81,7 +81,7 @@ pub fn export(
     selection: Selection<'_>,
     mut options: OptionMap,
     context: &mut dyn ProcedureContext,
-) -> Opened {
+) -> OpenResult {
     let has_types = options.flag("useTypes", false)?;
     // Labels are always written. Applications pass this import option because APOC's manual does.
     options.always_true("readLabels")?;
@@ -116,18 +116,18 @@ pub fn export(
 }
 
 fn keys_of(subgraph: &Subgraph, context: &mut dyn ProcedureContext) -> Result<[GraphmlKeys; 2], ExecError> {
-    let (mut of_nodes, mut of_edges) =
+    let (mut node_keys, mut edge_keys) =
         (GraphmlKeys::new("node", "labels"), GraphmlKeys::new("edge", "label"));
     for id in &subgraph.nodes {
         let node = ExportedNode::read(*id, context)?;
-        of_nodes.uses_reserved |= !node.labels.is_empty() || node.properties.contains_key("labels");
-        of_nodes.add(&node.properties);
+        node_keys.uses_reserved |= !node.labels.is_empty() || node.properties.contains_key("labels");
+        node_keys.add(&node.properties);
     }
     for id in &subgraph.relationships {
-        of_edges.uses_reserved = true;
-        of_edges.add(&ExportedRelationship::read(*id, context)?.properties);
+        edge_keys.uses_reserved = true;
+        edge_keys.add(&ExportedRelationship::read(*id, context)?.properties);
     }
-    Ok([of_nodes, of_edges])
+    Ok([node_keys, edge_keys])
 }
 
 impl GraphmlWriter<'_> {

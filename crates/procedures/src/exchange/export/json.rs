@@ -9,7 +9,7 @@ use samyama_graph::{Map, NodeId, RelationshipId, Value};
 use super::entities::{ExportedNode, ExportedRelationship, Subgraph, not_stored};
 use super::{Selection, check_growth};
 use crate::exchange::Progress;
-use crate::native::{Opened, rows};
+use crate::native::{OpenResult, rows};
 use crate::option_map::OptionMap;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub fn export(
     selection: Selection<'_>,
     mut options: OptionMap,
     context: &mut dyn ProcedureContext,
-) -> Opened {
+) -> OpenResult {
     let layout = options.choice("jsonFormat", LAYOUTS)?;
     // JSON values are always typed. Applications pass this key because APOC's manual does.
     options.always_true("useTypes")?;
@@ -187,8 +187,8 @@ impl<'a> JsonWriter<'a> {
         check_growth(&self.out, self.context)
     }
 
-    fn properties(&mut self, properties: Map, are_wanted: bool) -> Result<(), ExecError> {
-        if self.is_cell || (are_wanted && !properties.is_empty()) {
+    fn properties(&mut self, properties: Map, is_included: bool) -> Result<(), ExecError> {
+        if self.is_cell || (is_included && !properties.is_empty()) {
             self.put(",\"properties\":", &properties.into())?;
         }
         Ok(())
@@ -201,10 +201,10 @@ impl<'a> JsonWriter<'a> {
     }
 
     /// Writes the rest of an already opened node object, and returns its property count.
-    fn node_object(&mut self, beginning: &str, id: NodeId) -> Result<usize, ExecError> {
+    fn node_object(&mut self, prefix: &str, id: NodeId) -> Result<usize, ExecError> {
         let ExportedNode { labels, properties } = ExportedNode::read(id, self.context)?;
         let (count, quote) = (properties.len(), if self.is_cell { "" } else { "\"" });
-        self.out.push_str(&format!("{beginning}\"id\":{quote}{}{quote}", id.0));
+        self.out.push_str(&format!("{prefix}\"id\":{quote}{}{quote}", id.0));
         if self.is_cell || !labels.is_empty() {
             self.put(",\"labels\":", &labels.into_iter().map(Value::String).collect::<Vec<_>>().into())?;
         }

@@ -16,7 +16,7 @@ use samyama_graph::Value;
 
 use self::entities::Subgraph;
 use super::with_progress;
-use crate::native::{Native, Opened, failed};
+use crate::native::{Native, OpenResult, failed};
 use crate::option_map::OptionMap;
 
 /// The default of `batchSize`, as in APOC.
@@ -42,7 +42,9 @@ macro_rules! exports {
                     $title,
                     ". `file` must be null, and `config` needs `stream: true`."
                 ),
-                ..Native::read(|given, context| export(Selection::All, given, $format::export, context))
+                ..Native::read(|arguments, context| {
+                    export(Selection::All, arguments, $format::export, context)
+                })
             },
             Native {
                 signature: $columns!(
@@ -53,22 +55,22 @@ macro_rules! exports {
                     ")"
                 ),
                 description: concat!("Export the given nodes and relationships as ", $title, "."),
-                ..Native::read(|given, context| {
-                    export(Selection::Data(&given[..2]), given, $format::export, context)
+                ..Native::read(|arguments, context| {
+                    export(Selection::Data(&arguments[..2]), arguments, $format::export, context)
                 })
             },
             Native {
                 signature: $columns!("apoc.export.", $name, ".graph(graph :: MAP, ", $last, ")"),
                 description: concat!("Export the `nodes` and `relationships` of a map as ", $title, "."),
-                ..Native::read(|given, context| {
-                    export(Selection::Graph(&given[0]), given, $format::export, context)
+                ..Native::read(|arguments, context| {
+                    export(Selection::Graph(&arguments[0]), arguments, $format::export, context)
                 })
             },
             Native {
                 signature: $columns!("apoc.export.", $name, ".query(", $query, " :: STRING, ", $last, ")"),
                 description: concat!("Export the result of a read-only query as ", $title, "."),
-                ..Native::read(|given, context| {
-                    export(Selection::Query(&given[0]), given, $format::export, context)
+                ..Native::read(|arguments, context| {
+                    export(Selection::Query(&arguments[0]), arguments, $format::export, context)
                 })
             },
         ]
@@ -92,10 +94,10 @@ pub const CYPHER: &[Native] = &exports!(
 pub const SCHEMA: &[Native] = &[Native {
     signature: with_statements!("apoc.export.cypher.schema(file = '' :: STRING, config = {} :: MAP)"),
     description: "Export the indexes and constraints as a Cypher script.",
-    ..Native::read(|given, context| export(Selection::Schema, given, cypher::export, context))
+    ..Native::read(|arguments, context| export(Selection::Schema, arguments, cypher::export, context))
 }];
 
-/// What is exported, with the arguments that name it.
+/// The data to export, with its arguments.
 #[derive(Clone, Copy)]
 enum Selection<'a> {
     All,
@@ -106,14 +108,14 @@ enum Selection<'a> {
     Query(&'a Value),
 }
 
-type Exporter = fn(Selection<'_>, OptionMap, &mut dyn ProcedureContext) -> Opened;
+type Exporter = fn(Selection<'_>, OptionMap, &mut dyn ProcedureContext) -> OpenResult;
 
 fn export(
     selection: Selection<'_>,
     arguments: &[Value],
     format: Exporter,
     context: &mut dyn ProcedureContext,
-) -> Opened {
+) -> OpenResult {
     let [.., file, config] = arguments else { return Err(failed(context, "`file` is missing")) };
     let mut options = OptionMap::new(config, context);
     let is_streamed = options.flag("stream", false)? | options.flag("streamStatements", false)?;

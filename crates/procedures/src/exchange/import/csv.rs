@@ -10,9 +10,9 @@ use samyama_exec::{CsvReader, ExecError};
 use samyama_graph::{Map, NodeId, Value};
 use samyama_import::{ColumnType, parse_value};
 
-use super::{open, options_of};
+use super::{open, parse_options};
 use crate::exchange::Progress;
-use crate::native::{Opened, failed, rows};
+use crate::native::{OpenResult, failed, rows};
 use crate::option_map::{OptionMap, strings_of};
 
 /// Memory overhead per list item, including copies.
@@ -59,7 +59,7 @@ impl HeaderField {
             "" | "char" => FieldRole::Property(ColumnType::String),
             "int" | "long" | "short" | "byte" => FieldRole::Property(ColumnType::Integer),
             "double" => FieldRole::Property(ColumnType::Float),
-            other => FieldRole::Property(ColumnType::named(other)?),
+            other => FieldRole::Property(ColumnType::from_name(other)?),
         };
         let default = found.get(5).map(|part| part.as_str().to_owned());
         if default.is_some()
@@ -88,7 +88,7 @@ type CsvKey = (Arc<str>, String);
 struct CsvEntity {
     /// The labels, or the type.
     names: Vec<Arc<str>>,
-    /// The id of a node, or those of the start and the end of a relationship.
+    /// A node's id, or a relationship's start and end ids.
     keys: [Option<CsvKey>; 2],
     properties: Vec<(Arc<str>, Value)>,
 }
@@ -106,8 +106,8 @@ struct CsvImport {
     progress: Progress,
 }
 
-pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let mut options = options_of(&arguments[2], context)?;
+pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
+    let mut options = parse_options(&arguments[2], context)?;
     options.choice("quotationCharacter", &[("\"", ())])?;
     options.choice("charset", &[("UTF-8", ())])?;
     let mut import = CsvImport {
@@ -191,11 +191,11 @@ impl CsvImport {
         let mut reader = CsvReader::new(open(&file, context)?, self.delimiter)?;
         let header = parse_header(&reader.record()?.unwrap_or_default(), has_nodes)
             .map_err(|reason| reject(1, reason, context))?;
-        let mut left_to_skip = self.skipped_records;
+        let mut to_skip = self.skipped_records;
         while let Some(record) = reader.record()? {
             context.step()?;
-            if let Some(left) = left_to_skip.checked_sub(1) {
-                left_to_skip = left;
+            if let Some(remaining) = to_skip.checked_sub(1) {
+                to_skip = remaining;
                 continue;
             }
             let items = record.iter().flatten().map(|text| 1 + text.matches(self.array_delimiter).count());

@@ -12,9 +12,9 @@ use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, NodeId, Value};
 use samyama_import::{ColumnType, parse_value};
 
-use super::{open, options_of, progress_of, read_all};
+use super::{new_progress, open, parse_options, read_all};
 use crate::exchange::Progress;
-use crate::native::{Opened, failed, rows};
+use crate::native::{OpenResult, failed, rows};
 use crate::option_map::string_of;
 
 /// An open element.
@@ -114,8 +114,8 @@ struct GraphmlImport<'a> {
     context: &'a mut dyn ProcedureContext,
 }
 
-pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let mut options = options_of(&arguments[1], context)?;
+pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
+    let mut options = parse_options(&arguments[1], context)?;
     // Declared types are always used. Applications pass this export option on import too.
     options.always_true("useTypes")?;
     let mut import = GraphmlImport {
@@ -126,7 +126,7 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
         edge_keys: DeclaredKeys::default(),
         nodes: HashMap::default(),
         early_edges: Vec::new(),
-        progress: progress_of("graphml", &arguments[0]),
+        progress: new_progress("graphml", &arguments[0]),
         context,
     };
     options.finish()?;
@@ -153,16 +153,16 @@ impl GraphmlImport<'_> {
         loop {
             self.context.step()?;
             let event = reader.read_event();
-            let wrong = |reason: &dyn ToString| {
+            let invalid = |reason: &dyn ToString| {
                 self.reject(&format!("byte {}: {:.200}", reader.buffer_position(), reason.to_string()))
             };
-            let piece = match event.map_err(|error| wrong(&error))? {
+            let fragment = match event.map_err(|error| invalid(&error))? {
                 Event::Start(start) => {
                     // An attribute takes far more memory than its text.
                     self.context.ensure_memory(start.attributes_raw().len().saturating_mul(32))?;
-                    let element = XmlElement::begin(&start).map_err(|error| wrong(&error))?;
+                    let element = XmlElement::begin(&start).map_err(|error| invalid(&error))?;
                     if (open.len() == 1) != (element.name == "graphml") || element.name == "hyperedge" {
-                        return Err(wrong(&format!("<{}> is not expected here", element.name)));
+                        return Err(invalid(&format!("<{}> is not expected here", element.name)));
                     }
                     open.push(element);
                     continue;
@@ -176,20 +176,20 @@ impl GraphmlImport<'_> {
                 }
                 Event::Text(text) => text.xml10_content().into_owned(),
                 Event::CData(text) => text.xml10_content().into_owned(),
-                Event::GeneralRef(name) => match name.resolve_char_ref().map_err(|error| wrong(&error))? {
+                Event::GeneralRef(name) => match name.resolve_char_ref().map_err(|error| invalid(&error))? {
                     Some(character) => character.to_string(),
                     None => resolve_xml_entity(&name)
-                        .ok_or_else(|| wrong(&"only the predefined XML entities are supported"))?
+                        .ok_or_else(|| invalid(&"only the predefined XML entities are supported"))?
                         .to_owned(),
                 },
                 Event::Eof if open.len() == 1 && open[0].has_children => return Ok(()),
-                Event::Eof => return Err(wrong(&"the file ends before </graphml>")),
+                Event::Eof => return Err(invalid(&"the file ends before </graphml>")),
                 _ => continue,
             };
             if let Some(element) =
                 open.last_mut().filter(|element| ["data", "default"].contains(&element.name.as_str()))
             {
-                element.text += &piece;
+                element.text += &fragment;
             }
         }
     }

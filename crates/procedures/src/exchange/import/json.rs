@@ -10,9 +10,9 @@ use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, NodeId, Value};
 use serde::de::IgnoredAny;
 
-use super::{open, options_of, progress_of, read_all};
+use super::{new_progress, open, parse_options, read_all};
 use crate::exchange::Progress;
-use crate::native::{Opened, failed, rows};
+use crate::native::{OpenResult, failed, rows};
 use crate::option_map::{OptionMap, string_of, strings_of};
 use crate::queries::quoted_name;
 
@@ -93,11 +93,11 @@ fn construct(constructor: &str, value: &Value) -> Result<Value, String> {
             .collect::<Result<Vec<_>, _>>()
             .map(Value::from),
         ("point", Value::Map(map)) => {
-            let given = map
+            let supplied = map
                 .iter()
                 .filter(|(_, part)| !part.is_null())
                 .map(|(key, part)| (Arc::clone(key), part.clone()));
-            point_from_map(&Map::from_pairs(given))
+            point_from_map(&Map::from_pairs(supplied))
                 .map(|point| Value::Point(Arc::new(point)))
                 .map_err(|reason| reason.to_string())
         }
@@ -139,8 +139,8 @@ struct JsonImport {
     progress: Progress,
 }
 
-pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let mut options = options_of(&arguments[1], context)?;
+pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
+    let mut options = parse_options(&arguments[1], context)?;
     let mut import = JsonImport {
         id_key: options.string("importIdName")?.unwrap_or_else(|| "neo4jImportId".into()),
         keeps_ids: !options.flag("cleanup", false)?,
@@ -148,7 +148,7 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
         relationship_rules: PropertyRules::read(&mut options, "relPropertyMappings", "relPropFilter")?,
         nodes: FxHashMap::default(),
         position: 0,
-        progress: progress_of("json", &arguments[0]),
+        progress: new_progress("json", &arguments[0]),
     };
     options.finish()?;
     let text = read_all(open(&arguments[0], context), context)?;
@@ -206,18 +206,18 @@ impl JsonImport {
         names: &[Arc<str>],
         context: &mut dyn ProcedureContext,
     ) -> Result<Map, ExecError> {
-        let Some(given) = document.get("properties") else { return Ok(Map::new()) };
-        let mut kept = Vec::new();
+        let Some(supplied) = document.get("properties") else { return Ok(Map::new()) };
+        let mut retained = Vec::new();
         for (key, value) in
-            map_of(given).ok_or_else(|| self.reject("`properties` must be an object", context))?.iter()
+            map_of(supplied).ok_or_else(|| self.reject("`properties` must be an object", context))?.iter()
         {
             names.iter().try_for_each(|_| context.step())?;
             let value = rules
                 .apply(key, value, names)
                 .map_err(|reason| self.reject(&format!("{key:.100}: {reason}"), context))?;
-            kept.extend(value.map(|value| (Arc::clone(key), value)));
+            retained.extend(value.map(|value| (Arc::clone(key), value)));
         }
-        flatten(kept, context)
+        flatten(retained, context)
     }
 
     fn add_node(&mut self, document: &Map, context: &mut dyn ProcedureContext) -> Result<(), ExecError> {
@@ -227,7 +227,7 @@ impl JsonImport {
         if self.keeps_ids {
             // Neither value can be dropped: one is user data, and later imports need the other to find the
             // node.
-            if properties.get(&self.id_key).is_some_and(|own| own != id) {
+            if properties.get(&self.id_key).is_some_and(|existing| existing != id) {
                 let reason = format!(
                     "the node has a property `{}`. Choose another `importIdName`, or `cleanup: true`",
                     self.id_key

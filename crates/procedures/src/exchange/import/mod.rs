@@ -49,7 +49,7 @@ fn open(file: &Value, context: &dyn ProcedureContext) -> OpenedFile {
 
 /// Reads a file to its end. Its bytes count towards the memory of the statement.
 pub fn read_all(file: OpenedFile, context: &dyn ProcedureContext) -> Result<Vec<u8>, ExecError> {
-    const PIECE_BYTES: u64 = 1 << 16;
+    const CHUNK_BYTES: u64 = 1 << 16;
     let wait_limits = context.wait_limits();
     // Report the timeout rather than the error it caused.
     let ended = |error: ExecError| wait_limits.check().err().unwrap_or(error);
@@ -57,7 +57,7 @@ pub fn read_all(file: OpenedFile, context: &dyn ProcedureContext) -> Result<Vec<
     loop {
         wait_limits.check()?;
         context.ensure_memory(bytes.len())?;
-        match (&mut file).take(PIECE_BYTES).read_to_end(&mut bytes) {
+        match (&mut file).take(CHUNK_BYTES).read_to_end(&mut bytes) {
             Ok(0) => return Ok(bytes),
             Ok(_) => {}
             Err(error) => return Err(ended(failed(context, &format!("the file cannot be read: {error}")))),
@@ -66,7 +66,7 @@ pub fn read_all(file: OpenedFile, context: &dyn ProcedureContext) -> Result<Vec<
 }
 
 /// Parses the options common to all formats.
-fn options_of(config: &Value, context: &dyn ProcedureContext) -> Result<OptionMap, ExecError> {
+fn parse_options(config: &Value, context: &dyn ProcedureContext) -> Result<OptionMap, ExecError> {
     const BATCH_KEYS: [&str; 3] = ["batchSize", "txBatchSize", "unwindBatchSize"];
     if let Value::Map(map) = config
         && let Some(key) = BATCH_KEYS.into_iter().find(|key| map.contains_key(key))
@@ -82,7 +82,7 @@ fn options_of(config: &Value, context: &dyn ProcedureContext) -> Result<OptionMa
     Ok(options)
 }
 
-fn progress_of(format: &'static str, file: &Value) -> Progress {
+fn new_progress(format: &'static str, file: &Value) -> Progress {
     match file {
         Value::String(_) => Progress { file: file.clone(), ..Progress::new(format, "file".to_owned()) },
         _ => Progress::new(format, "binary".to_owned()),

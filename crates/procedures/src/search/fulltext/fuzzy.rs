@@ -17,7 +17,7 @@ const TOO_FAR: u8 = EDITS_MAX as u8 + 1;
 type Band = [u8; 2 * EDITS_MAX + 1];
 
 struct EditDistances {
-    wanted: Vec<char>,
+    target: Vec<char>,
     edits: u8,
     prefix: Vec<char>,
     /// A row for the empty prefix, and one for each character.
@@ -27,19 +27,19 @@ struct EditDistances {
 /// Returns the most similar terms, where similarity is `1 - edits / shorter length`.
 pub(super) fn most_similar<'a>(
     mut terms: TermCursor<'a>,
-    wanted: &str,
+    target: &str,
     edits: u8,
     context: &dyn ProcedureContext,
 ) -> Result<Vec<(&'a str, f32)>, ExecError> {
     let mut table = EditDistances {
-        wanted: wanted.chars().collect(),
+        target: target.chars().collect(),
         edits,
         prefix: Vec::new(),
         rows: vec![[TOO_FAR, TOO_FAR, 0, 1, 2]],
     };
-    let (mut found, mut least) = (Vec::new(), String::new());
+    let (mut found, mut lower_bound) = (Vec::new(), String::new());
     for number in 1_usize.. {
-        let Some(term) = terms.seek(least.as_bytes()) else { break };
+        let Some(term) = terms.seek(lower_bound.as_bytes()) else { break };
         if number.is_multiple_of(TERMS_PER_CHECK) {
             context.check()?;
         }
@@ -49,14 +49,14 @@ pub(super) fn most_similar<'a>(
         if let (None, Some(distance)) = (rejected, table.distance()) {
             found.push((
                 term,
-                1.0 - f32::from(distance) / table.prefix.len().min(table.wanted.len()).max(1) as f32,
+                1.0 - f32::from(distance) / table.prefix.len().min(table.target.len()).max(1) as f32,
             ));
         }
         if !table.move_past(rejected) {
             break;
         }
-        least.clear();
-        least.extend(&table.prefix);
+        lower_bound.clear();
+        lower_bound.extend(&table.prefix);
     }
     found.sort_by(|a, b| b.1.total_cmp(&a.1));
     found.truncate(EXPANSIONS_MAX);
@@ -69,9 +69,9 @@ impl EditDistances {
         self.rows.truncate(length + 1);
     }
 
-    /// Returns the distance between the prefix and the whole wanted term, if it is small enough.
+    /// Returns the distance between the prefix and the full target term, if it is within the limit.
     fn distance(&self) -> Option<u8> {
-        let at = (self.wanted.len() + EDITS_MAX).checked_sub(self.prefix.len())?;
+        let at = (self.target.len() + EDITS_MAX).checked_sub(self.prefix.len())?;
         self.rows[self.prefix.len()].get(at).copied().filter(|distance| *distance <= self.edits)
     }
 
@@ -80,16 +80,16 @@ impl EditDistances {
         let (length, mut row): (_, Band) = (self.prefix.len(), [TOO_FAR; _]);
         let (above, mut left) = (self.rows[length], TOO_FAR);
         for at in 0..row.len() {
-            let Some(wanted) =
-                (length + 1 + at).checked_sub(EDITS_MAX).and_then(|end| self.wanted.get(..end))
+            let Some(target) =
+                (length + 1 + at).checked_sub(EDITS_MAX).and_then(|end| self.target.get(..end))
             else {
                 continue;
             };
-            left = (above[at] + u8::from(wanted.last() != Some(&character)))
+            left = (above[at] + u8::from(target.last() != Some(&character)))
                 .min(above.get(at + 1).unwrap_or(&TOO_FAR) + 1)
                 .min(left + 1)
                 .min(TOO_FAR);
-            if self.prefix.last().is_some_and(|before| wanted.last_chunk() == Some(&[character, *before])) {
+            if self.prefix.last().is_some_and(|before| target.last_chunk() == Some(&[character, *before])) {
                 left = left.min(self.rows[length - 1][at] + 1);
             }
             row[at] = left;
@@ -114,11 +114,11 @@ impl EditDistances {
                     return true;
                 }
                 let near = self
-                    .wanted
+                    .target
                     .iter()
                     .take(length + 1 + usize::from(self.edits))
                     .skip(length.saturating_sub(self.edits.into()));
-                next = near.copied().filter(|own| *own > character).min();
+                next = near.copied().filter(|candidate| *candidate > character).min();
             }
             last = self.prefix.last().copied();
             if last.is_none() {

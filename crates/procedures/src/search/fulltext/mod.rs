@@ -10,14 +10,14 @@ pub(crate) mod query;
 mod scoring;
 
 use samyama_exec::procedure::ProcedureContext;
-use samyama_exec::{ExecError, Read, analyzer_named};
+use samyama_exec::{ExecError, Read, find_analyzer};
 use samyama_graph::fulltext::Analyzer;
 use samyama_graph::{IndexKind, Value};
 
 use self::hits::BestFirst;
 use self::scoring::Searcher;
 use super::{find, graph_for_index, invalid};
-use crate::native::{Native, Opened, rows};
+use crate::native::{Native, OpenResult, rows};
 
 pub const PROCEDURES: &[Native] = &[
     Native {
@@ -45,24 +45,24 @@ pub const PROCEDURES: &[Native] = &[
 
 /// Returns the rows of `db.index.fulltext.queryNodes(index, query, options)`, or of
 /// `queryRelationships` if `nodes` is false.
-fn search(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext) -> Opened {
+fn search(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext) -> OpenResult {
     let [name, text, options] = arguments else {
         return Err(ExecError::internal("a full-text query has three arguments"));
     };
     let is_fulltext = |kind: &IndexKind| matches!(kind, IndexKind::Fulltext { .. });
     let index = find(context.graph_for(Read::Names), name, nodes, is_fulltext, "full-text")?.clone();
     let Value::String(text) = text else {
-        let got = text.type_name();
-        let what = format!("A full-text query must be a String, got {got}");
-        return Err(ExecError::type_error("InvalidArgumentType", what));
+        let actual = text.type_name();
+        let message = format!("A full-text query must be a String, got {actual}");
+        return Err(ExecError::type_error("InvalidArgumentType", message));
     };
     let (skip, limit) = (option(options, "skip")?.unwrap_or(0), option(options, "limit")?);
     let graph = &*graph_for_index(&index, &[], context)?;
     let IndexKind::Fulltext { analyzer, .. } = &index.kind else {
         return Err(ExecError::internal("not a full-text index"));
     };
-    let of_texts = analyzer_named(analyzer)?;
-    let analyzer = query_analyzer(options)?.unwrap_or(of_texts);
+    let index_analyzer = find_analyzer(analyzer)?;
+    let analyzer = query_analyzer(options)?.unwrap_or(index_analyzer);
     context.check_before_count()?;
     let hits = Searcher::new(graph, index.id, context).hits(&query::parse(text, analyzer)?, None)?;
     Ok(Box::new(BestFirst::new(hits, skip, limit.unwrap_or(usize::MAX), nodes)))
@@ -82,14 +82,14 @@ fn query_analyzer(options: &Value) -> Result<Option<&'static Analyzer>, ExecErro
     let Value::Map(options) = options else { return Ok(None) };
     match options.get("analyzer") {
         None | Some(Value::Null) => Ok(None),
-        Some(Value::String(name)) => analyzer_named(name).map(Some),
+        Some(Value::String(name)) => find_analyzer(name).map(Some),
         Some(other) => {
             Err(invalid(format!("the name of an analyzer must be a String, got {}", other.type_name())))
         }
     }
 }
 
-/// Reads a number from the options map. Returns None if it is not given.
+/// Reads a number from the options map. Returns None if it is absent.
 fn option(options: &Value, name: &str) -> Result<Option<usize>, ExecError> {
     let Value::Map(options) = options else { return Ok(None) };
     match options.get(name) {

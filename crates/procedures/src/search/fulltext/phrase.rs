@@ -62,7 +62,7 @@ pub(super) fn for_each_match(
                 visit(candidate, frequency);
             }
         }
-        matcher.spend(postings.len())
+        matcher.add_work(postings.len())
     })
 }
 
@@ -73,7 +73,7 @@ impl TermPositions {
 }
 
 impl PhraseMatcher<'_> {
-    fn spend(&mut self, work: usize) -> Result<(), ExecError> {
+    fn add_work(&mut self, work: usize) -> Result<(), ExecError> {
         self.work += work;
         if self.work < WORK_PER_CHECK {
             return Ok(());
@@ -92,7 +92,7 @@ impl PhraseMatcher<'_> {
                 starts.reserve_exact(count);
             }
             starts.extend(posting.positions().map(|position| i64::from(position) - *offset));
-            self.spend(self.terms[at].starts.len())?;
+            self.add_work(self.terms[at].starts.len())?;
         }
         if self.slop > 0 {
             return self.sloppy_frequency();
@@ -135,14 +135,14 @@ impl PhraseMatcher<'_> {
     /// when exhausted.
     fn advance(&mut self, first: usize) -> Result<bool, ExecError> {
         let mut moving = Some(first);
-        while let Some(own) = moving {
-            self.spend(self.terms.len())?;
-            self.terms[own].at += 1;
-            let TermPositions { term, at, ref starts, .. } = self.terms[own];
+        while let Some(current) = moving {
+            self.add_work(self.terms.len())?;
+            self.terms[current].at += 1;
+            let TermPositions { term, at, ref starts, .. } = self.terms[current];
             if at == starts.len() {
                 return Ok(false);
             }
-            moving = (own + 1..self.terms.len())
+            moving = (current + 1..self.terms.len())
                 .find(|other| (self.terms[*other].term, self.terms[*other].at) == (term, at));
         }
         Ok(true)

@@ -70,15 +70,15 @@ struct Parser<'a> {
 
 pub(crate) fn parse(text: &str, analyzer: &Analyzer) -> Result<Query, ExecError> {
     if text.len() > TEXT_BYTES_MAX {
-        return Err(rejected(format!("it is longer than {TEXT_BYTES_MAX} bytes")));
+        return Err(syntax_error(format!("it is longer than {TEXT_BYTES_MAX} bytes")));
     }
     let mut parser = Parser { rest: text.trim_start_matches(is_blank), analyzer };
     let clauses = parser.clauses(&None, 1)?;
     if parser.rest.is_empty() { Ok(Query::Boolean(clauses)) } else { Err(parser.unexpected()) }
 }
 
-fn rejected(what: impl std::fmt::Display) -> ExecError {
-    failed(format!("Invalid full-text query: {what}"))
+fn syntax_error(reason: impl std::fmt::Display) -> ExecError {
+    failed(format!("Invalid full-text query: {reason}"))
 }
 
 fn is_blank(character: char) -> bool {
@@ -89,13 +89,13 @@ fn ends_word(character: char) -> bool {
     is_blank(character) || "!():^[]\"{}~/".contains(character)
 }
 
-/// Returns the position of the first unescaped character that satisfies `is_wanted`.
-fn find_unescaped(text: &str, is_wanted: impl Fn(char) -> bool) -> Option<usize> {
+/// Returns the position of the first unescaped character that satisfies `predicate`.
+fn find_unescaped(text: &str, predicate: impl Fn(char) -> bool) -> Option<usize> {
     let mut is_escaped = false;
     text.find(|character| {
         let was_escaped = is_escaped;
         is_escaped = !was_escaped && character == '\\';
-        !was_escaped && is_wanted(character)
+        !was_escaped && predicate(character)
     })
 }
 
@@ -106,26 +106,26 @@ fn has_wildcards(word: &str) -> bool {
 fn unescape(text: &str) -> Result<String, ExecError> {
     let (mut result, mut characters) = (String::new(), text.chars());
     while let Some(character) = characters.next() {
-        let meant = match (character == '\\').then(|| characters.next()) {
+        let unescaped = match (character == '\\').then(|| characters.next()) {
             None => Some(character),
             Some(Some('u')) => u32::from_str_radix(&characters.by_ref().take(4).collect::<String>(), 16)
                 .ok()
                 .and_then(char::from_u32),
             Some(escaped) => escaped,
         };
-        result.push(meant.ok_or_else(|| rejected("incomplete escape sequence"))?);
+        result.push(unescaped.ok_or_else(|| syntax_error("incomplete escape sequence"))?);
     }
     Ok(result)
 }
 
 /// Reads what follows `~`: a number of edits, or a similarity below 1.
-fn edits_of(given: &str, word: &str) -> Result<u8, ExecError> {
-    let edits = match given.parse::<f32>().unwrap_or(EDITS_MAX as f32) {
+fn parse_edits(text: &str, word: &str) -> Result<u8, ExecError> {
+    let edits = match text.parse::<f32>().unwrap_or(EDITS_MAX as f32) {
         similarity if similarity > 0.0 && similarity < 1.0 => {
             ((1.0 - f64::from(similarity)) * word.chars().count() as f64) as usize
         }
         edits if edits >= 0.0 && edits.fract() == 0.0 => edits as usize,
-        _ => return Err(rejected("the fuzzy edit distance must be 0, 1 or 2")),
+        _ => return Err(syntax_error("the fuzzy edit distance must be 0, 1 or 2")),
     };
     Ok(edits.min(EDITS_MAX) as u8)
 }
@@ -138,8 +138,8 @@ fn boolean(clauses: Vec<Clause>) -> Option<Query> {
 impl<'a> Parser<'a> {
     fn unexpected(&self) -> ExecError {
         match self.rest.chars().next() {
-            None => rejected("expected a term at the end of the query"),
-            Some(_) => rejected(format!(
+            None => syntax_error("expected a term at the end of the query"),
+            Some(_) => syntax_error(format!(
                 "unexpected `{:.20}`; escape special characters with a backslash",
                 self.rest
             )),
@@ -147,9 +147,9 @@ impl<'a> Parser<'a> {
     }
 
     fn take(&mut self, bytes: usize) -> &'a str {
-        let (taken, rest) = self.rest.split_at(bytes);
+        let (token, rest) = self.rest.split_at(bytes);
         self.rest = rest.trim_start_matches(is_blank);
-        taken
+        token
     }
 
     fn accept(&mut self, signs: &[char]) -> Option<&'a str> {
@@ -160,7 +160,7 @@ impl<'a> Parser<'a> {
     /// Resurrection`.
     fn peek(&self) -> &'a str {
         match self.rest.strip_prefix(['+', '-', '!']) {
-            Some(behind) => &self.rest[..usize::from(behind.starts_with(is_blank))],
+            Some(after) => &self.rest[..usize::from(after.starts_with(is_blank))],
             None => &self.rest[..find_unescaped(self.rest, ends_word).unwrap_or(self.rest.len())],
         }
     }
@@ -176,10 +176,11 @@ impl<'a> Parser<'a> {
 
     /// Reads a word to which no operator applies.
     fn plain_word(&mut self) -> Option<&'a str> {
-        let mut ahead = *self;
-        let word = ahead.word().filter(|word| !has_wildcards(word) && !word.starts_with(['+', '-', '!']))?;
+        let mut lookahead = *self;
+        let word =
+            lookahead.word().filter(|word| !has_wildcards(word) && !word.starts_with(['+', '-', '!']))?;
         let has_operator =
-            ahead.rest.starts_with([':', '~', '^']) || ahead.keyword(&AND) || ahead.keyword(&OR);
+            lookahead.rest.starts_with([':', '~', '^']) || lookahead.keyword(&AND) || lookahead.keyword(&OR);
         (!has_operator).then(|| self.take(word.len()))
     }
 
@@ -187,7 +188,7 @@ impl<'a> Parser<'a> {
     fn enclosed(&mut self, delimiter: char) -> Result<Option<&'a str>, ExecError> {
         let Some(inside) = self.rest.strip_prefix(delimiter) else { return Ok(None) };
         let end = find_unescaped(inside, |character| character == delimiter).ok_or_else(|| {
-            rejected(format!("a `{delimiter}` is not closed; write `\\{delimiter}` to search for it"))
+            syntax_error(format!("a `{delimiter}` is not closed; write `\\{delimiter}` to search for it"))
         })?;
         Ok(Some(&self.take(end + 2)[1..=end]))
     }
@@ -195,7 +196,7 @@ impl<'a> Parser<'a> {
     /// Reads clauses up to the end or to a closing parenthesis.
     fn clauses(&mut self, field: &FieldName, depth: usize) -> Result<Vec<Clause>, ExecError> {
         if depth > DEPTH_MAX {
-            return Err(rejected(format!("it nests more than {DEPTH_MAX} levels deep")));
+            return Err(syntax_error(format!("it nests more than {DEPTH_MAX} levels deep")));
         }
         let (mut clauses, mut is_first) = (Vec::<Clause>::new(), true);
         while is_first || !(self.rest.is_empty() || self.rest.starts_with(')')) {
@@ -234,14 +235,14 @@ impl<'a> Parser<'a> {
     }
 
     fn field(&mut self) -> Result<FieldName, ExecError> {
-        let mut ahead = *self;
-        let Some(name) = ahead
+        let mut lookahead = *self;
+        let Some(name) = lookahead
             .word()
-            .filter(|name| (*name == "*" || !has_wildcards(name)) && ahead.accept(&[':']).is_some())
+            .filter(|name| (*name == "*" || !has_wildcards(name)) && lookahead.accept(&[':']).is_some())
         else {
             return Ok(None);
         };
-        *self = ahead;
+        *self = lookahead;
         Ok(Some(unescape(name)?.into()))
     }
 
@@ -249,7 +250,7 @@ impl<'a> Parser<'a> {
     fn operand(&mut self, field: FieldName, depth: usize) -> Result<(Option<Query>, Option<f32>), ExecError> {
         if self.accept(&['(']).is_some() {
             let clauses = self.clauses(&field, depth + 1)?;
-            self.accept(&[')']).ok_or_else(|| rejected("a parenthesis is not closed"))?;
+            self.accept(&[')']).ok_or_else(|| syntax_error("a parenthesis is not closed"))?;
             return Ok((boolean(clauses), self.boost()?));
         }
         let (query, boost) = if let Some(opening) = self.accept(&['[', '{']) {
@@ -257,7 +258,7 @@ impl<'a> Parser<'a> {
         } else if let Some(text) = self.enclosed('"')? {
             let (slop, boost) = self.suffixes()?;
             let slop = slop.and_then(|slop| slop.parse::<f32>().ok()).unwrap_or(0.0) as i32;
-            let slop = u32::try_from(slop).map_err(|_| rejected("phrase slop cannot be negative"))?;
+            let slop = u32::try_from(slop).map_err(|_| syntax_error("phrase slop cannot be negative"))?;
             (self.phrase(text, slop)?, boost)
         } else if let Some(text) = self.enclosed('/')? {
             (
@@ -276,7 +277,7 @@ impl<'a> Parser<'a> {
                 ),
                 (Some(distance), boost) => {
                     let term = self.analyzer.normalize(&unescape(word)?);
-                    (Some(FieldQuery::Fuzzy { edits: edits_of(distance, &term)?, term }), boost)
+                    (Some(FieldQuery::Fuzzy { edits: parse_edits(distance, &term)?, term }), boost)
                 }
                 (None, boost) => return Ok((boolean(self.terms(&field, word)?), boost)),
             }
@@ -306,7 +307,7 @@ impl<'a> Parser<'a> {
         match terms.len() {
             0 | 1 => Ok(terms.pop().map(|(term, _)| FieldQuery::Term(term))),
             2..=PHRASE_TERMS_MAX => Ok(Some(FieldQuery::Phrase { terms, slop })),
-            _ => Err(rejected(format!("a phrase has more than {PHRASE_TERMS_MAX} words"))),
+            _ => Err(syntax_error(format!("a phrase has more than {PHRASE_TERMS_MAX} words"))),
         }
     }
 
@@ -315,7 +316,7 @@ impl<'a> Parser<'a> {
         let closing = self
             .accept(&[']', '}'])
             .filter(|_| between.as_deref() == Some("TO"))
-            .ok_or_else(|| rejected(RANGE_FORM))?;
+            .ok_or_else(|| syntax_error(RANGE_FORM))?;
         Ok(FieldQuery::Range([(lower, opening), (upper, closing)].map(|(word, bracket)| match word {
             None => Bound::Unbounded,
             Some(word) if matches!(bracket, "[" | "]") => Bound::Included(self.analyzer.normalize(&word)),
@@ -329,7 +330,7 @@ impl<'a> Parser<'a> {
             return unescape(text).map(Some);
         }
         match self.take(self.rest.find([' ', ']', '}']).unwrap_or(0)) {
-            "" => Err(rejected(RANGE_FORM)),
+            "" => Err(syntax_error(RANGE_FORM)),
             "*" => Ok(None),
             word => unescape(word).map(Some),
         }
@@ -351,6 +352,6 @@ impl<'a> Parser<'a> {
             .find(|character: char| !character.is_ascii_digit() && character != '.')
             .unwrap_or(rest.len());
         let boost = self.take(1 + digits)[1..].parse().ok().filter(|boost: &f32| boost.is_finite());
-        boost.map(Some).ok_or_else(|| rejected("expected a number after ^"))
+        boost.map(Some).ok_or_else(|| syntax_error("expected a number after ^"))
     }
 }

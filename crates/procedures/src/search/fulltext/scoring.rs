@@ -16,7 +16,7 @@ use super::{fuzzy, phrase};
 const K1: f32 = 1.2;
 const B: f32 = 0.75;
 /// Memory is checked after this many terms, and not only at each tick.
-const CHECK_EVERY: usize = 256;
+const TERMS_PER_CHECK: usize = 256;
 
 pub(super) struct Searcher<'a> {
     graph: &'a Graph,
@@ -44,7 +44,7 @@ impl<'a> Searcher<'a> {
         Self { graph, fields: graph.fulltext_fields(index).into_iter().map(scorer).collect(), context }
     }
 
-    /// Returns the hits of a query. If there are `candidates`, other entities may be left out.
+    /// Returns the hits of a query. If there are `candidates`, other entities may be omitted.
     pub(super) fn hits(&self, query: &Query, candidates: Option<&Hits>) -> Result<Hits, ExecError> {
         self.context.check()?;
         match query {
@@ -108,7 +108,7 @@ fn constant<'a>(
 ) -> Result<Hits, ExecError> {
     let (mut bitmap, mut ids, mut hits) = (FxHashMap::<u64, u64>::default(), Vec::new(), Hits::new());
     for (number, list) in lists.enumerate() {
-        if number.is_multiple_of(CHECK_EVERY) { context.check() } else { context.check_if_ticked() }?;
+        if number.is_multiple_of(TERMS_PER_CHECK) { context.check() } else { context.check_if_ticked() }?;
         list.inspect(|list| list.map_into(&mut ids, |posting| posting.id()));
         ids.drain(..).for_each(|id| *bitmap.entry(id / 64).or_default() |= 1 << (id % 64));
     }
@@ -197,11 +197,11 @@ impl<'a> FieldScorer<'a> {
     }
 
     fn terms_from(&self, first: &str) -> impl Iterator<Item = &'a str> {
-        let (mut cursor, mut least) = (self.reader.terms(), first.as_bytes().to_vec());
+        let (mut cursor, mut lower_bound) = (self.reader.terms(), first.as_bytes().to_vec());
         std::iter::from_fn(move || {
-            let term = cursor.seek(&least)?;
-            term.as_bytes().clone_into(&mut least);
-            least.push(0);
+            let term = cursor.seek(&lower_bound)?;
+            term.as_bytes().clone_into(&mut lower_bound);
+            lower_bound.push(0);
             Some(term)
         })
     }

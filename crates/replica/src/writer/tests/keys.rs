@@ -281,7 +281,7 @@ async fn a_pool_statement_rechecks_its_key() {
     let slow = || {
         let script: Script = Box::new(|draft, budget| {
             if budget.is_some() {
-                return Err(failed(ErrorKind::BudgetSpent, "too long"));
+                return Err(failed(ErrorKind::BudgetExceeded, "too long"));
             }
             std::thread::sleep(Duration::from_millis(30));
             increment_returning(0)(draft)

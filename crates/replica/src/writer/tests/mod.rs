@@ -394,7 +394,7 @@ fn create_node(value: i64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed>
 /// `MERGE (:L {k: $value})`.
 fn merge(value: i64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static {
     move |draft| {
-        let mut lookup = Lookup::of_key("k".into());
+        let mut lookup = Lookup::for_key("k".into());
         lookup.range.equal.push(Value::Integer(value));
         let read = Read::NodesMatching(Some("L".into()), lookup);
         let mut nodes = Vec::new();

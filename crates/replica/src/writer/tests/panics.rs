@@ -35,7 +35,7 @@ async fn a_statement_panic_changes_nothing_and_the_writer_continues() {
 async fn pool_panics_are_handled_like_inline_panics() {
     let fixture = Fixture::new(1).await;
     let statement = timed_statement(Box::new(|draft, budget| match budget {
-        Some(_) => Err(failed(ErrorKind::BudgetSpent, "too long")),
+        Some(_) => Err(failed(ErrorKind::BudgetExceeded, "too long")),
         None => panic_midway(draft),
     }));
     assert_eq!(error_code(fixture.writer.run(JobKind::Write { statement }).await), codes::UNKNOWN_ERROR);

@@ -116,7 +116,7 @@ async fn statements_pipelined_after_a_failure_do_not_run() {
     assert_eq!(fixture.counter(0), 1, "only writes before the failure took effect");
     // A statement that moves to the pool has not failed, but its successor must still be resubmitted.
     let long = timed_statement(Box::new(|draft, budget| match budget {
-        Some(_) => Err(failed(ErrorKind::BudgetSpent, "too long")),
+        Some(_) => Err(failed(ErrorKind::BudgetExceeded, "too long")),
         None => increment(0)(draft),
     }));
     let all = outcomes(fixture.writer.run_pipelined(vec![long, statement(increment(0))])).await;
@@ -363,7 +363,7 @@ async fn a_long_statement_commits_from_the_pool() {
     let slow = timed_statement(Box::new(|draft, budget| {
         if budget.is_some() {
             apply_effects(draft, ReadSet::default(), vec![create(draft.next_node_id(), 1)])?;
-            return Err(failed(ErrorKind::BudgetSpent, "too long"));
+            return Err(failed(ErrorKind::BudgetExceeded, "too long"));
         }
         std::thread::sleep(Duration::from_millis(30));
         let id = draft.next_node_id();
@@ -464,7 +464,7 @@ async fn a_pool_write_commits_its_new_tokens_in_the_same_transaction() {
             let on_pool = Arc::clone(&on_pool);
             move |draft, budget| {
                 if budget.is_some() {
-                    return Err(failed(ErrorKind::BudgetSpent, "too long"));
+                    return Err(failed(ErrorKind::BudgetExceeded, "too long"));
                 }
                 on_pool.wait();
                 on_pool.wait();

@@ -47,7 +47,7 @@ impl ArrowBody {
     }
 
     /// Returns the trailer of a partially sent stream. Its last line is the failure as JSON.
-    pub fn failed_end(Failure { code, message, .. }: &Failure) -> Vec<u8> {
+    pub fn error_trailer(Failure { code, message, .. }: &Failure) -> Vec<u8> {
         failure_trailer(format!("\n{}", json!({"errors": [{"code": code, "message": message}]})).as_bytes())
     }
 }

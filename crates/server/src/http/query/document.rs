@@ -8,7 +8,7 @@ use samyama_api::{Failure, OutputMemory, RunReply};
 use samyama_exec::expression::functions::to_text;
 use samyama_graph::{DateTime, Map, Value, Zone};
 
-use super::super::access::status_of;
+use super::super::access::http_status;
 use super::arrow::ArrowBody;
 use super::media::Format;
 use super::request::{RequestedStatement, ResultContents};
@@ -20,7 +20,7 @@ use crate::http::routes::TransactionStep;
 const NOTIFICATIONS_MAX: usize = 1_000;
 
 /// The outcome of a request.
-pub enum Ending {
+pub enum HttpOutcome {
     Committed { bookmark: Option<Value> },
     StillOpen { id: u64, expires: SystemTime },
     RolledBack,
@@ -42,7 +42,7 @@ pub struct ResponseDocument {
     results: usize,
     open: Option<ResultInProgress>,
     /// The keys that follow the results.
-    last_keys: Map,
+    trailing_fields: Map,
     notifications: Vec<Value>,
     /// Used instead of the fields above if the client requested Arrow.
     arrow: Option<ArrowBody>,
@@ -65,7 +65,7 @@ impl ResponseDocument {
             failure: None,
             results: 0,
             open: None,
-            last_keys: Map::new(),
+            trailing_fields: Map::new(),
             notifications: Vec::new(),
             arrow: None,
         }
@@ -91,9 +91,9 @@ impl ResponseDocument {
 
     /// Handles a failure before any output was sent, and returns the HTTP status. The Query API discards
     /// earlier rows. The transactional API keeps them and reports statement failures with a success status.
-    pub fn fail_unsent(&mut self, failure: &Failure) -> StatusCode {
+    pub fn fail_before_output(&mut self, failure: &Failure) -> StatusCode {
         self.url = None;
-        match status_of(failure) {
+        match http_status(failure) {
             status @ (StatusCode::NOT_FOUND | StatusCode::UNAUTHORIZED) if self.is_transactional() => status,
             _ if self.is_transactional() => StatusCode::OK,
             status => {
@@ -195,7 +195,7 @@ impl ResponseDocument {
             self.write_keys(",", &keys.unwrap_or_default());
         } else {
             let keys = summary.map(|summary| summary::for_query_api(summary, first_ms, contents.counters));
-            self.last_keys = keys.unwrap_or_default();
+            self.trailing_fields = keys.unwrap_or_default();
             let end = if self.format.has_lines { "" } else { "]}" };
             self.writer().raw(end);
         }
@@ -211,15 +211,15 @@ impl ResponseDocument {
         writer.raw("}");
     }
 
-    pub fn finish(&mut self, ending: &Ending) {
+    pub fn finish(&mut self, outcome: &HttpOutcome) {
         if self.format.is_arrow() {
-            if let Ending::Failed(failure) = ending {
-                self.buffer.extend(ArrowBody::failed_end(failure));
+            if let HttpOutcome::Failed(failure) = outcome {
+                self.buffer.extend(ArrowBody::error_trailer(failure));
             }
             return;
         }
         self.end_result(None);
-        let keys = self.keys_of(ending);
+        let keys = self.outcome_fields(outcome);
         let (start, separator, end) = match (self.is_transactional(), self.format.has_lines, self.results) {
             (true, _, 0) => (r#"{"results":[]"#, ",", ""),
             (true, ..) => ("]", ",", ""),
@@ -238,8 +238,8 @@ impl ResponseDocument {
         self.writer().raw(end);
     }
 
-    fn keys_of(&mut self, ending: &Ending) -> Map {
-        let mut keys = std::mem::take(&mut self.last_keys);
+    fn outcome_fields(&mut self, outcome: &HttpOutcome) -> Map {
+        let mut keys = std::mem::take(&mut self.trailing_fields);
         let mut put = |key: &str, value: Value| keys.insert(key.into(), value);
         if self.is_transactional() {
             put("errors", Vec::new().into());
@@ -250,22 +250,22 @@ impl ResponseDocument {
         if let Some(url) = self.url.as_ref().filter(|_| self.step != TransactionStep::Rollback) {
             put("commit", format!("{url}/commit").into());
         }
-        match (ending, &self.url) {
-            (Ending::Committed { bookmark }, _) => {
+        match (outcome, &self.url) {
+            (HttpOutcome::Committed { bookmark }, _) => {
                 let key = if self.is_transactional() { "lastBookmarks" } else { "bookmarks" };
                 put(key, Vec::from_iter(bookmark.clone()).into());
             }
-            (Ending::StillOpen { expires, .. }, Some(_)) => {
+            (HttpOutcome::StillOpen { expires, .. }, Some(_)) => {
                 put("transaction", object([("expires", httpdate::fmt_http_date(*expires).into())]));
             }
-            (Ending::StillOpen { id, expires }, None) => {
+            (HttpOutcome::StillOpen { id, expires }, None) => {
                 put(
                     "transaction",
                     object([("id", id.to_string().into()), ("expires", iso_8601(*expires).into())]),
                 );
             }
-            (Ending::RolledBack, _) => {}
-            (Ending::Failed(Failure { code, message, .. }), _) => {
+            (HttpOutcome::RolledBack, _) => {}
+            (HttpOutcome::Failed(Failure { code, message, .. }), _) => {
                 put(
                     "errors",
                     vec![object([("code", code.as_str().into()), ("message", message.as_str().into())])]

@@ -50,21 +50,22 @@ impl Format {
     }
 
     /// Returns the format of a media type, which may have parameters such as `;charset=UTF-8`.
-    fn named(api: Api, written: &str) -> Option<Self> {
-        let name = written.split(';').next().unwrap_or_default().trim();
-        let known = if api == Api::Query { &QUERY_API[..] } else { &[JSON] };
-        let media_type = *known.iter().find(|known| known.eq_ignore_ascii_case(name))?;
+    fn parse(api: Api, text: &str) -> Option<Self> {
+        let name = text.split(';').next().unwrap_or_default().trim();
+        let supported = if api == Api::Query { &QUERY_API[..] } else { &[JSON] };
+        let media_type = *supported.iter().find(|supported| supported.eq_ignore_ascii_case(name))?;
         let notation =
             if media_type.contains("vnd.neo4j") { Notation::Typed } else { Self::plain(api).notation };
         Some(Self { media_type, notation, has_lines: media_type.ends_with("jsonl") })
     }
 
     /// Returns the first format that the client accepts.
-    pub(super) fn accepted(api: Api, headers: &HeaderMap) -> Result<Self, Rejection> {
+    pub(super) fn negotiate(api: Api, headers: &HeaderMap) -> Result<Self, Rejection> {
         let accepted = header(headers, ACCEPT);
-        let takes_all = accepted.is_empty() || accepted.contains("*/*") || accepted.contains("application/*");
-        let named = accepted.split(',').find_map(|written| Self::named(api, written));
-        named.or(takes_all.then(|| Self::plain(api))).ok_or_else(|| {
+        let accepts_any =
+            accepted.is_empty() || accepted.contains("*/*") || accepted.contains("application/*");
+        let named = accepted.split(',').find_map(|text| Self::parse(api, text));
+        named.or(accepts_any.then(|| Self::plain(api))).ok_or_else(|| {
             Rejection::invalid(
                 StatusCode::NOT_ACCEPTABLE,
                 format!("The Accept header lists no supported format; try {JSON}."),
@@ -74,7 +75,7 @@ impl Format {
 
     /// Returns the request body's format. An HTML form cannot send any of these.
     pub(super) fn from_content_type(api: Api, headers: &HeaderMap) -> Result<Self, Rejection> {
-        Self::named(api, header(headers, CONTENT_TYPE))
+        Self::parse(api, header(headers, CONTENT_TYPE))
             .filter(|format| !format.has_lines && !format.is_arrow())
             .ok_or_else(|| {
                 Rejection::invalid(

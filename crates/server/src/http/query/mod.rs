@@ -45,7 +45,7 @@ use super::access::RequestOrigin;
 use super::routes::{Api, Endpoint, Route, TransactionStep};
 use super::{Handlers, HttpResponse, header};
 use crate::limits::HTTP_CONNECTIONS_MAX;
-use crate::starting::Starting;
+use crate::startup::Startup;
 use crate::statements::{ConnectionBackend, MeteredBackend};
 
 /// State shared by all HTTP queries.
@@ -93,7 +93,7 @@ impl Rejection {
 
 impl From<Failure> for Rejection {
     fn from(failure: Failure) -> Self {
-        Self { status: super::access::status_of(&failure), failure }
+        Self { status: super::access::http_status(&failure), failure }
     }
 }
 
@@ -104,7 +104,7 @@ impl Queries {
 
     async fn log_in(&self, client: &HttpClient, head: &Parts, auth: Auth) -> Result<QuerySession, Failure> {
         let was_logged_in = client.logged_in.lock().take().is_some();
-        let connection = self.connections.arrive(client.peer);
+        let connection = self.connections.admit(client.peer);
         let backend =
             ConnectionBackend { shared: Arc::clone(&self.backend), connection: Arc::clone(&connection) };
         let mut session = backend.connect(ConnectionInfo {
@@ -132,9 +132,9 @@ impl Queries {
 }
 
 /// Handles a request during startup.
-pub fn while_starting(starting: &Starting, endpoint: Endpoint, headers: &HeaderMap) -> HttpResponse {
-    let format = Format::accepted(endpoint.api, headers).unwrap_or(Format::plain(endpoint.api));
-    let reason = format!("The node is starting: {}. Nothing was done.", starting.describe());
+pub fn during_startup(startup: &Startup, endpoint: Endpoint, headers: &HeaderMap) -> HttpResponse {
+    let format = Format::negotiate(endpoint.api, headers).unwrap_or(Format::plain(endpoint.api));
+    let reason = format!("The node is starting: {}. Nothing was done.", startup.describe());
     let failure = Failure::new(codes::DATABASE_UNAVAILABLE, gql::DATABASE_UNAVAILABLE, reason);
     failure_response(format, StatusCode::SERVICE_UNAVAILABLE, &failure)
 }
@@ -148,12 +148,12 @@ pub async fn respond(
     variables: &str,
     request: Request<Incoming>,
 ) -> HttpResponse {
-    let format = Format::accepted(endpoint.api, request.headers());
+    let format = Format::negotiate(endpoint.api, request.headers());
     let fallback = Format::plain(endpoint.api);
     let error_format = *format.as_ref().unwrap_or(&fallback);
     let (database, id) = variables.split_once('/').unwrap_or((variables, ""));
-    let begun = async { begin(handlers, client, (endpoint, format?), (database, id), request).await };
-    match begun.await {
+    let started = async { begin(handlers, client, (endpoint, format?), (database, id), request).await };
+    match started.await {
         Ok(response) => response,
         Err(Rejection { status, failure }) => {
             let mut response = failure_response(error_format, status, &failure);
@@ -174,18 +174,22 @@ async fn begin(
     (database, id): (&str, &str),
     request: Request<Incoming>,
 ) -> Result<HttpResponse, Rejection> {
-    let origin = RequestOrigin::of(&request, Route::Query(endpoint), client.peer);
+    let origin = RequestOrigin::new(&request, Route::Query(endpoint), client.peer);
     origin.check_trust(handlers).map_err(|reason| Rejection::invalid(StatusCode::FORBIDDEN, reason))?;
     let (queries, (head, body), auth) = (&handlers.queries, request.into_parts(), origin.credentials());
     let scheme = Arc::clone(&auth.scheme);
-    let own = queries.log_in(client, &head, auth).await?;
+    let login = queries.log_in(client, &head, auth).await?;
     let name = percent_decode_str(database).decode_utf8();
     let name: Arc<str> =
         name.map_err(|_| Failure::invalid_request("The name of the database is not UTF-8."))?.into();
-    let owner =
-        Owner { scheme, user: own.session.user().to_owned(), database: Arc::clone(&name), api: endpoint.api };
+    let owner = Owner {
+        scheme,
+        user: login.session.user().to_owned(),
+        database: Arc::clone(&name),
+        api: endpoint.api,
+    };
 
-    let mut memory = RequestMemory::new(&own.connection);
+    let mut memory = RequestMemory::new(&login.connection);
     let body = request::read_body(body, queries.body_bytes_max, &mut memory).await?;
     let mut request = QueryRequest::parse(endpoint, format, &head.headers, &body)?;
     if format.is_arrow() && !memory.add(arrow::PENDING_BYTES) {
@@ -193,8 +197,8 @@ async fn begin(
     }
     request.options.database = Some(name);
     let (session, transaction) = match endpoint.step {
-        TransactionStep::AutoCommit => (own, None),
-        TransactionStep::Begin => (own, Some(queries.transactions.add(owner))),
+        TransactionStep::AutoCommit => (login, None),
+        TransactionStep::Begin => (login, Some(queries.transactions.add(owner))),
         _ => queries.transactions.claim(id, &owner).await.map(|(session, handle)| (session, Some(handle)))?,
     };
     let url = transaction.as_ref().filter(|_| endpoint.api == Api::Transactional).map(|handle| {

@@ -20,7 +20,7 @@ use samyama_session::run::copy_row;
 use samyama_session::shares::connections::ClientConnection;
 use tokio::sync::{mpsc, oneshot};
 
-use super::document::{Ending, ResponseDocument};
+use super::document::{HttpOutcome, ResponseDocument};
 use super::media::Format;
 use crate::http::HttpResponse;
 use crate::http::access::BASIC_CHALLENGE;
@@ -82,11 +82,11 @@ fn head(document: &ResponseDocument, status: StatusCode, body: Option<Bytes>) ->
 /// Returns an error-only response.
 pub fn failure_response(format: Format, status: StatusCode, failure: &Failure) -> HttpResponse {
     let mut document = ResponseDocument::new(format.for_error(), TransactionStep::AutoCommit, None);
-    document.finish(&Ending::Failed(failure.clone()));
+    document.finish(&HttpOutcome::Failed(failure.clone()));
     head(&document, status, None).map(|_| Either::Left(Full::from(document.buffer)))
 }
 
-fn cut_off() -> Failure {
+fn aborted() -> Failure {
     let reason = "The request was aborted: its user was dropped or suspended, or no memory was left for its \
          response. It may or may not have been committed.";
     Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, reason)
@@ -103,10 +103,10 @@ impl ResponseStream {
         let format = document.format;
         let response = async move {
             let Ok(head) = sent_head.await else {
-                return failure_response(format, StatusCode::INTERNAL_SERVER_ERROR, &cut_off());
+                return failure_response(format, StatusCode::INTERNAL_SERVER_ERROR, &aborted());
             };
-            head.map(|whole| match whole {
-                Some(whole) => Either::Left(Full::new(whole)),
+            head.map(|body| match body {
+                Some(body) => Either::Left(Full::new(body)),
                 None => {
                     Either::Right(StreamBody::new(stream::try_unfold(sent_chunks, next_frame)).boxed_unsync())
                 }
@@ -150,18 +150,18 @@ impl ResponseStream {
         self.document.memory.release();
     }
 
-    pub async fn finish(mut self, ending: Ending) {
+    pub async fn finish(mut self, outcome: HttpOutcome) {
         if self.is_broken {
             return;
         }
-        let status = match &ending {
-            Ending::Failed(failure) if self.head.is_some() => self.document.fail_unsent(failure),
+        let status = match &outcome {
+            HttpOutcome::Failed(failure) if self.head.is_some() => self.document.fail_before_output(failure),
             _ => self.document.status(),
         };
-        self.document.finish(&ending);
+        self.document.finish(&outcome);
         // A non-streamed body is not charged to any user, so it must be small.
-        let is_whole = !self.is_full();
-        if let Some(sender) = self.head.take_if(|_| is_whole) {
+        let is_complete = !self.is_full();
+        if let Some(sender) = self.head.take_if(|_| is_complete) {
             let body = Bytes::copy_from_slice(&self.document.buffer);
             return drop(sender.send(head(&self.document, status, Some(body))));
         }

@@ -201,7 +201,7 @@ impl QueryRequest {
             ("txMetadata", body.tx_metadata.is_some()),
             ("notificationsFilter", body.notifications_filter.is_some()),
         ];
-        if let Some((key, _)) = transaction_options.iter().find(|(_, is_given)| *is_given && !step.begins()) {
+        if let Some((key, _)) = transaction_options.iter().find(|(_, is_set)| *is_set && !step.begins()) {
             return Err(format!(
                 "`{key}` applies to a whole transaction. Send it with the request that begins one."
             ));
@@ -242,15 +242,15 @@ impl QueryRequest {
         headers: &HeaderMap,
         body: &[u8],
     ) -> Result<Self, String> {
-        let given = decode::<TransactionalBody>(body)?.statements.unwrap_or_default();
-        if given.len() > HTTP_STATEMENTS_MAX {
+        let statements = decode::<TransactionalBody>(body)?.statements.unwrap_or_default();
+        if statements.len() > HTTP_STATEMENTS_MAX {
             return Err(format!(
                 "A request is limited to {HTTP_STATEMENTS_MAX} statements. Pass a list as a parameter \
                  instead."
             ));
         }
         let mut request = Self::default();
-        for requested in given {
+        for requested in statements {
             let names = requested
                 .result_data_contents
                 .filter(|names| !names.is_empty())

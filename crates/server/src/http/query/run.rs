@@ -9,7 +9,7 @@ use samyama_base::panics::contained_future;
 use samyama_graph::Value;
 use samyama_session::shares::connections::ClientConnection;
 
-use super::document::Ending;
+use super::document::HttpOutcome;
 use super::output::ResponseStream;
 use super::request::{QueryRequest, RequestedStatement};
 use super::transactions::TransactionHandle;
@@ -54,27 +54,27 @@ impl Exchange {
             }
         };
         // Park or remove the transaction before responding.
-        let ending = match (outcome, self.transaction.take()) {
+        let end = match (outcome, self.transaction.take()) {
             (Ok(None), Some(handle)) if !self.output.is_broken() => {
                 let (id, expires) = (handle.id, SystemTime::now() + HTTP_TRANSACTION_IDLE_TIMEOUT);
-                handle.keep(session);
-                Ending::StillOpen { id, expires }
+                handle.park(session);
+                HttpOutcome::StillOpen { id, expires }
             }
             (outcome, _handle) => {
                 session.session.reset().await;
                 drop(session);
-                outcome.map_or_else(Ending::Failed, |ending| ending.unwrap_or(Ending::RolledBack))
+                outcome.map_or_else(HttpOutcome::Failed, |end| end.unwrap_or(HttpOutcome::RolledBack))
             }
         };
-        self.output.finish(ending).await;
+        self.output.finish(end).await;
     }
 
     /// Drives the session. Returns None if the transaction stays open.
-    async fn call(&mut self, session: &mut MeteredSession) -> Result<Option<Ending>, Failure> {
+    async fn call(&mut self, session: &mut MeteredSession) -> Result<Option<HttpOutcome>, Failure> {
         let QueryRequest { statements, options } = std::mem::take(&mut self.request);
         if let (TransactionStep::AutoCommit, [statement]) = (self.step, &statements[..]) {
             let bookmark = self.statement(session, statement, Some(options)).await?;
-            return Ok(Some(Ending::Committed { bookmark }));
+            return Ok(Some(HttpOutcome::Committed { bookmark }));
         }
         if self.step.begins() {
             session.begin(options).await?;
@@ -85,11 +85,11 @@ impl Exchange {
         }
         match self.step {
             TransactionStep::Begin | TransactionStep::Continue => Ok(None),
-            TransactionStep::Rollback => session.rollback().await.map(|()| Some(Ending::RolledBack)),
+            TransactionStep::Rollback => session.rollback().await.map(|()| Some(HttpOutcome::RolledBack)),
             _ if self.output.is_broken() => Err(Failure::terminated()),
             TransactionStep::AutoCommit | TransactionStep::Commit => {
                 let bookmark = Some(Value::String(session.commit(Value::Null).await?.bookmark));
-                Ok(Some(Ending::Committed { bookmark }))
+                Ok(Some(HttpOutcome::Committed { bookmark }))
             }
         }
     }

@@ -36,8 +36,8 @@ fn items(value: Option<&Value>) -> &[Value] {
 /// Returns all counters, under the names in this column of [`COUNTERS`].
 fn counters(summary: &Map, column: usize) -> Value {
     let counter = |names: &[&str; 3]| {
-        let nothing = if names[0].starts_with("contains") { false.into() } else { Value::Integer(0) };
-        (names[column].into(), entry(summary.get("stats"), names[0]).unwrap_or(nothing))
+        let default = if names[0].starts_with("contains") { false.into() } else { Value::Integer(0) };
+        (names[column].into(), entry(summary.get("stats"), names[0]).unwrap_or(default))
     };
     Map::from_pairs(COUNTERS.iter().map(counter)).into()
 }
@@ -100,10 +100,10 @@ fn flat_plan(operator: &Value) -> Value {
     plan.into()
 }
 
-/// Returns the notification that replaces all but the first `kept` ones.
-pub fn truncation_notice(kept: usize) -> Value {
+/// Returns the notification that replaces all but the first `limit` ones.
+pub fn truncation_notice(limit: usize) -> Value {
     let description =
-        format!("Only the first {kept} notifications are listed. Send fewer statements in one request.");
+        format!("Only the first {limit} notifications are listed. Send fewer statements in one request.");
     let fields = [
         ("code", "Samyama.ClientNotification.Request.NotificationsTruncated"),
         ("severity", "WARNING"),

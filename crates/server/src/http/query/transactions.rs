@@ -23,10 +23,11 @@ pub struct Owner {
     pub api: Api,
 }
 
-/// Asks the task that keeps a transaction to hand it over.
+/// Requests ownership of a parked transaction from its task.
 type Claim = oneshot::Sender<oneshot::Sender<(QuerySession, TransactionHandle)>>;
 
-/// The transactions by their ids. One without a claim is in use. Each counts as a connection, which bounds their number.
+/// Transactions by id. An entry without a claim is in use. Each counts as a connection, which bounds their
+/// number.
 #[derive(Default)]
 pub struct OpenTransactions(Mutex<HashMap<u64, (Owner, Option<Claim>)>>);
 
@@ -54,13 +55,14 @@ impl OpenTransactions {
     ) -> Result<(QuerySession, TransactionHandle), Rejection> {
         let claim = {
             let mut open = self.0.lock();
-            let entry = id.parse().ok().and_then(|id| open.get_mut(&id)).filter(|(known, _)| known == owner);
+            let entry =
+                id.parse().ok().and_then(|id| open.get_mut(&id)).filter(|(existing, _)| existing == owner);
             entry.ok_or_else(|| not_found(id, owner.api))?.1.take().ok_or_else(in_use)?
         };
-        let (sender, handed_over) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         // If the transaction has ended meanwhile, the sender is dropped.
         drop(claim.send(sender));
-        handed_over.await.map_err(|_| not_found(id, owner.api))
+        receiver.await.map_err(|_| not_found(id, owner.api))
     }
 }
 
@@ -84,7 +86,7 @@ fn in_use() -> Rejection {
 
 impl TransactionHandle {
     /// Parks the session in a separate task until a request claims it, and rolls back on timeout.
-    pub fn keep(self, mut kept: QuerySession) {
+    pub fn park(self, mut parked: QuerySession) {
         let (claim, claimed) = oneshot::channel();
         if let Some(entry) = self.all.0.lock().get_mut(&self.id) {
             entry.1 = Some(claim);
@@ -94,15 +96,15 @@ impl TransactionHandle {
                 tokio::select! {
                     biased;
                     claimed = tokio::time::timeout(HTTP_TRANSACTION_IDLE_TIMEOUT, claimed) => claimed,
-                    never = kept.session.wait_while_idle() => match never {},
+                    never = parked.session.wait_while_idle() => match never {},
                 }
             };
-            let unclaimed = match kept.connection.slot.unless_closed(waiting).await {
-                Some(Ok(Ok(request))) => request.send((kept, self)).err(),
-                _ => Some((kept, self)),
+            let unclaimed = match parked.connection.slot.unless_closed(waiting).await {
+                Some(Ok(Ok(request))) => request.send((parked, self)).err(),
+                _ => Some((parked, self)),
             };
-            if let Some((mut kept, _handle)) = unclaimed {
-                kept.session.reset().await;
+            if let Some((mut parked, _handle)) = unclaimed {
+                parked.session.reset().await;
             }
         });
     }

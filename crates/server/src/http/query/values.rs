@@ -51,7 +51,7 @@ impl JsonWriter<'_> {
     }
 
     /// Writes items between brackets, such as `"[]"`.
-    pub fn each<T>(
+    pub fn sequence<T>(
         &mut self,
         brackets: &str,
         items: impl IntoIterator<Item = T>,
@@ -68,15 +68,15 @@ impl JsonWriter<'_> {
     }
 
     pub fn strings<T: AsRef<str>>(&mut self, items: impl IntoIterator<Item = T>) -> &mut Self {
-        self.each("[]", items, |writer, item| _ = writer.string(item.as_ref()))
+        self.sequence("[]", items, |writer, item| _ = writer.string(item.as_ref()))
     }
 
     pub fn list(&mut self, items: &[Value]) -> &mut Self {
-        self.each("[]", items, |writer, item| _ = writer.value(item))
+        self.sequence("[]", items, |writer, item| _ = writer.value(item))
     }
 
     pub fn map(&mut self, map: &Map) -> &mut Self {
-        self.each("{}", map.iter(), |writer, (key, item)| _ = writer.string(key).raw(":").value(item))
+        self.sequence("{}", map.iter(), |writer, (key, item)| _ = writer.string(key).raw(":").value(item))
     }
 
     pub fn value(&mut self, value: &Value) -> &mut Self {
@@ -117,7 +117,8 @@ impl JsonWriter<'_> {
         let id = copied.element_id().unwrap_or_default();
         let properties = match copied {
             Copied::Path(parts) => {
-                return self.each("[]", parts, |writer, part| _ = writer.value(&Value::Copied(part.clone())));
+                return self
+                    .sequence("[]", parts, |writer, part| _ = writer.value(&Value::Copied(part.clone())));
             }
             Copied::Node(CopiedNode { properties, .. })
             | Copied::Relationship(CopiedRelationship { properties, .. })
@@ -161,7 +162,7 @@ impl JsonWriter<'_> {
 
     fn vector(&mut self, vector: &TypedVector) -> &mut Self {
         if self.notation != Notation::Typed {
-            return self.each("[]", coordinate_texts(vector), |writer, text| _ = writer.raw(&text));
+            return self.sequence("[]", coordinate_texts(vector), |writer, text| _ = writer.raw(&text));
         }
         let name = vector.coordinate_type().name().replace("INTEGER", "INT");
         self.raw(r#"{"coordinatesType":"#).string(&name).raw(r#","coordinates":"#);
@@ -171,7 +172,7 @@ impl JsonWriter<'_> {
     /// Writes the `meta` of a row of the transactional API: one entry for each value, with lists and maps
     /// flattened.
     pub fn meta(&mut self, row: &[Value]) -> &mut Self {
-        self.each("[]", leaves(row), |writer, value| match value {
+        self.sequence("[]", leaves(row), |writer, value| match value {
             Value::Copied(copied) => writer.entity_meta(copied),
             Value::Date(_)
             | Value::LocalTime(_)
@@ -189,7 +190,7 @@ impl JsonWriter<'_> {
     fn entity_meta(&mut self, copied: &Copied) {
         let (kind, is_deleted) = match copied {
             Copied::Path(parts) => {
-                self.each("[]", parts, |writer, part| writer.entity_meta(part));
+                self.sequence("[]", parts, |writer, part| writer.entity_meta(part));
                 return;
             }
             Copied::Node(_) => ("node", false),
@@ -216,7 +217,7 @@ impl JsonWriter<'_> {
                 }
             }
         }
-        self.raw(r#"{"nodes":"#).each("[]", nodes, |writer, (id, node)| {
+        self.raw(r#"{"nodes":"#).sequence("[]", nodes, |writer, (id, node)| {
             writer.raw(&format!(r#"{{"id":"{}","elementId":"#, node.id)).string(&id);
             writer
                 .raw(r#","labels":"#)
@@ -225,7 +226,7 @@ impl JsonWriter<'_> {
                 .map(&node.properties)
                 .raw("}");
         });
-        self.raw(r#","relationships":"#).each("[]", relationships, |writer, (id, relationship)| {
+        self.raw(r#","relationships":"#).sequence("[]", relationships, |writer, (id, relationship)| {
             writer.raw(&format!(r#"{{"id":"{}","elementId":"#, relationship.id)).string(&id);
             for (end, node) in [("start", relationship.start), ("end", relationship.end)] {
                 writer

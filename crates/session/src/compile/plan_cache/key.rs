@@ -15,7 +15,7 @@ pub struct PlanKey<T> {
 /// it include the names in the graph, which the executor looks up.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Environment {
-    /// Identifies the database's cache among those of the process.
+    /// The process-wide id of the database's cache.
     cache: u64,
     procedures_epoch: u64,
     /// Covers indexes and constraints.

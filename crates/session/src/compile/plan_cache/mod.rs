@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxBuildHasher;
 use samyama_base::shards::ShardedCounter;
 use samyama_exec::expression::value_bytes;
-use samyama_exec::{NamePiece, Notification, Parameters, Plan};
+use samyama_exec::{Notification, Parameters, Plan, TextPart};
 use samyama_graph::{Graph, Map, Value};
 use samyama_replica::engine::CachedPlan;
 use tokio::sync::OnceCell;
@@ -70,7 +70,7 @@ impl Prepared {
     }
 
     /// Returns this plan without the warnings that no longer apply to the graph.
-    fn on(self: Arc<Self>, graph: &Graph) -> Arc<Self> {
+    fn for_graph(self: Arc<Self>, graph: &Graph) -> Arc<Self> {
         if self.notifications.is_empty() {
             return self;
         }
@@ -174,7 +174,7 @@ pub struct PlanCache {
     stripped: Mutex<Generations<PlanKey<Template>, SharedPlan>>,
     /// Compilations in progress.
     in_flight: Mutex<HashMap<CompilationKey, Compilation>>,
-    /// Identifies this cache among those of the process.
+    /// The process-wide id of this cache.
     number: u64,
     /// The declarations of all procedures, encoded for the front end.
     procedures: Mutex<Arc<[u8]>>,
@@ -207,7 +207,7 @@ impl PlanCache {
     /// Returns the cached plan for this exact query text, if any.
     pub fn cached(&self, text: &Arc<str>, parameters: &Map, graph: &Graph) -> Option<Arc<Prepared>> {
         let key = self.key(text, parameters, graph);
-        THREAD_PLANS.with_borrow_mut(|local| self.local(local, key)).map(|prepared| prepared.on(graph))
+        THREAD_PLANS.with_borrow_mut(|local| self.local(local, key)).map(|prepared| prepared.for_graph(graph))
     }
 
     /// Returns the thread-local copy of a plan, creating it from the shared plan if needed.
@@ -235,33 +235,35 @@ impl PlanCache {
         Some(prepared)
     }
 
-    /// Returns the plan of a query on this graph, and compiles it if necessary, within the shares of `payer`.
+    /// Returns the plan of a query on this graph, and compiles it if necessary, within the shares of `tenant`.
     pub async fn prepare(
         &self,
         text: &Arc<str>,
         parameters: &Map,
         graph: &Graph,
-        payer: Option<&Arc<TenantMemory>>,
+        tenant: Option<&Arc<TenantMemory>>,
     ) -> Result<Arc<Prepared>, CompileError> {
         let key = self.key(text, parameters, graph);
         if let Some(prepared) = self.raw.lock().get(&key) {
             self.metrics.hits_raw.add(1);
-            return Ok(prepared.on(graph));
+            return Ok(prepared.for_graph(graph));
         }
-        let stripped = reserve(payer, strip::memory_bytes(text)).map(|_reserved| strip::strip(text))?;
+        let stripped = reserve(tenant, strip::memory_bytes(text)).map(|_reserved| strip::strip(text))?;
         let stripped_key = PlanKey { environment: key.environment.clone(), query: stripped.template.clone() };
         if let Some(shared) = self.stripped.lock().get(&stripped_key) {
             self.metrics.hits_stripped.fetch_add(1, Ordering::Relaxed);
             let prepared = Arc::new(assemble(&shared, text, &stripped, PlanSource::Cached));
             self.cache_raw(key, &prepared);
-            return Ok(prepared.on(graph));
+            return Ok(prepared.for_graph(graph));
         }
         self.metrics.misses.fetch_add(1, Ordering::Relaxed);
         let bytes = CompileMemory::estimate(text, &stripped.tokens, &key.environment.parameter_types);
-        let compiling = self.compile_once(key, stripped_key, graph, stripped, payer);
-        let Some(payer) = payer else { return compiling.await };
-        let _reserved =
-            payer.reserve_compilation(bytes).await.map_err(|error| CompileError::from_limit_error(&error))?;
+        let compiling = self.compile_once(key, stripped_key, graph, stripped, tenant);
+        let Some(tenant) = tenant else { return compiling.await };
+        let _reserved = tenant
+            .reserve_compilation(bytes)
+            .await
+            .map_err(|error| CompileError::from_limit_error(&error))?;
         compiling.await
     }
 
@@ -272,14 +274,14 @@ impl PlanCache {
         stripped_key: PlanKey<Template>,
         graph: &Graph,
         stripped: strip::Stripped,
-        payer: Option<&Arc<TenantMemory>>,
+        tenant: Option<&Arc<TenantMemory>>,
     ) -> Result<Arc<Prepared>, CompileError> {
-        let flight_key = (key.clone(), payer.and_then(|payer| payer.limited_user()).cloned());
-        let flight = Arc::clone(self.in_flight.lock().entry(flight_key.clone()).or_default());
-        let _landing = InFlightGuard { cache: self, key: &flight_key };
-        let result = flight
+        let compilation_key = (key.clone(), tenant.and_then(|tenant| tenant.limited_user()).cloned());
+        let compilation = Arc::clone(self.in_flight.lock().entry(compilation_key.clone()).or_default());
+        let _landing = InFlightGuard { cache: self, key: &compilation_key };
+        let result = compilation
             .get_or_init(|| async {
-                let (plan, document) = self.compile(&key, &stripped, graph, payer).await?;
+                let (plan, document) = self.compile(&key, &stripped, graph, tenant).await?;
                 let positions = notifications::positions(plan.notifications(), &stripped.tokens);
                 let bytes = document.len() * PLAN_BYTES_PER_BYTE;
                 let shared = SharedPlan { plan, document, positions, was_long: Arc::default() };
@@ -295,7 +297,7 @@ impl PlanCache {
             })
             .await
             .clone();
-        result.map(|prepared| prepared.on(graph))
+        result.map(|prepared| prepared.for_graph(graph))
     }
 
     async fn compile(
@@ -303,22 +305,22 @@ impl PlanCache {
         PlanKey { environment, query: text }: &TextKey,
         stripped: &strip::Stripped,
         graph: &Graph,
-        payer: Option<&Arc<TenantMemory>>,
+        tenant: Option<&Arc<TenantMemory>>,
     ) -> Result<(Arc<Plan>, Arc<[u8]>), CompileError> {
         let started = std::time::Instant::now();
         let procedures = Arc::clone(&self.procedures.lock());
         let catalog = catalog::for_query(graph, text, &self.composite);
-        let _reserved = reserve(payer, catalog.memory_bytes())?;
+        let _reserved = reserve(tenant, catalog.memory_bytes())?;
         let catalog = catalog.encode().map_err(|error| CompileError::internal(error.to_string()))?;
         let request = CompileRequest {
             text: Arc::clone(text),
-            user: payer.and_then(|payer| payer.limited_user()).cloned(),
+            user: tenant.and_then(|tenant| tenant.limited_user()).cloned(),
             literals: stripped.spans.clone(),
             parameter_types: environment.parameter_types.clone(),
             catalog: catalog.into(),
             procedures,
             memory: CompileMemory::new(
-                payer,
+                tenant,
                 CompileMemory::estimate(text, &stripped.tokens, &environment.parameter_types),
             ),
         };
@@ -364,7 +366,7 @@ fn assemble(shared: &SharedPlan, text: &str, stripped: &strip::Stripped, source:
     let notifications =
         notifications::reposition(plan.notifications(), &shared.positions, text, &stripped.tokens);
     let fields: Arc<[Arc<str>]> =
-        plan.columns().iter().map(|pieces| column_name(pieces, text, stripped)).collect();
+        plan.columns().iter().map(|parts| column_name(parts, text, stripped)).collect();
     let query_bytes = stripped.values.iter().map(value_bytes).chain(fields.iter().map(|name| name.len()));
     Prepared {
         memory_bytes: size_of::<Prepared>()
@@ -381,15 +383,15 @@ fn assemble(shared: &SharedPlan, text: &str, stripped: &strip::Stripped, source:
 }
 
 /// Returns the name of a column: the text of its expression, with the literals of this query.
-fn column_name(pieces: &[NamePiece], text: &str, stripped: &strip::Stripped) -> Arc<str> {
-    if let [NamePiece::Text(name)] = pieces {
+fn column_name(parts: &[TextPart], text: &str, stripped: &strip::Stripped) -> Arc<str> {
+    if let [TextPart::Text(name)] = parts {
         return Arc::clone(name);
     }
     let mut name = String::new();
-    for piece in pieces {
-        match piece {
-            NamePiece::Text(text) => name.push_str(text),
-            NamePiece::Literal(i) => {
+    for part in parts {
+        match part {
+            TextPart::Text(text) => name.push_str(text),
+            TextPart::Literal(i) => {
                 name.push_str(
                     stripped
                         .byte_spans

@@ -47,15 +47,15 @@ pub fn reposition(
     notifications.into()
 }
 
-/// Returns the warnings that still hold for the graph.
+/// Returns the warnings that still apply to the graph.
 pub fn applicable(notifications: &Arc<[Notification]>, graph: &Graph) -> Arc<[Notification]> {
-    let holds = |warning: &&Notification| {
+    let applies = |warning: &&Notification| {
         warning.unknown.as_ref().is_none_or(|unknown| !is_known(graph, unknown.kind, &unknown.name))
     };
-    if notifications.iter().all(|warning| holds(&warning)) {
+    if notifications.iter().all(|warning| applies(&warning)) {
         return Arc::clone(notifications);
     }
-    notifications.iter().filter(holds).cloned().collect()
+    notifications.iter().filter(applies).cloned().collect()
 }
 
 fn is_known(graph: &Graph, kind: NameKind, name: &str) -> bool {

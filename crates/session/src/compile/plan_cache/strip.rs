@@ -62,7 +62,7 @@ pub fn strip(text: &str) -> Stripped {
         characters: 0,
         out: Stripped::default(),
         previous: Previous::Other,
-        keep: false,
+        keeps_literals: false,
     };
     if lexer.run() {
         lexer.out
@@ -93,7 +93,7 @@ struct Lexer<'a> {
     out: Stripped,
     previous: Previous,
     /// Whether literals are kept: from SKIP, LIMIT, OFFSET or CYPHER until the next name.
-    keep: bool,
+    keeps_literals: bool,
 }
 
 impl Lexer<'_> {
@@ -136,8 +136,8 @@ impl Lexer<'_> {
         &self.text[self.at..]
     }
 
-    fn peek(&self, ahead: usize) -> Option<char> {
-        self.rest().chars().nth(ahead)
+    fn peek(&self, offset: usize) -> Option<char> {
+        self.rest().chars().nth(offset)
     }
 
     fn advance(&mut self, bytes: usize) {
@@ -146,8 +146,8 @@ impl Lexer<'_> {
     }
 
     fn copy(&mut self, bytes: usize) {
-        let piece = &self.text[self.at..self.at + bytes];
-        self.out.template.text.push_str(piece);
+        let token = &self.text[self.at..self.at + bytes];
+        self.out.template.text.push_str(token);
         self.advance(bytes);
     }
 
@@ -165,7 +165,7 @@ impl Lexer<'_> {
         if ["INDEX", "CONSTRAINT", "SHOW", "TRANSACTIONS", "ITERATE"].into_iter().any(is) {
             return false;
         }
-        self.keep = is("SKIP") || is("LIMIT") || is("OFFSET") || is("CYPHER");
+        self.keeps_literals = is("SKIP") || is("LIMIT") || is("OFFSET") || is("CYPHER");
         self.copy_as(bytes, Previous::Other);
         true
     }
@@ -182,17 +182,17 @@ impl Lexer<'_> {
         }
         let bytes = self.rest().find(|c: char| !is_name_part(c)).unwrap_or(self.rest().len());
         self.copy_as(bytes, Previous::Other);
-        self.keep = false;
+        self.keeps_literals = false;
     }
 
     fn number(&mut self) {
         let (bytes, is_float) = number_length(self.rest());
         let literal = &self.rest()[..bytes];
-        let glued = self.rest()[bytes..].starts_with(is_name_part);
+        let has_suffix = self.rest()[bytes..].starts_with(is_name_part);
         let bound = matches!(self.previous, Previous::Bound | Previous::Brace | Previous::QuantifierComma)
             || self.rest()[bytes..].trim_start().starts_with("..");
         // Numbers with underscores are rare, and are left to the front end.
-        let value = if glued || literal.contains('_') || (bound && !is_float) || self.keep {
+        let value = if has_suffix || literal.contains('_') || (bound && !is_float) || self.keeps_literals {
             None
         } else if is_float {
             literal.parse::<f64>().ok().filter(|float| float.is_finite()).map(Value::Float)
@@ -205,7 +205,7 @@ impl Lexer<'_> {
         };
         let quantifier = matches!(self.previous, Previous::Brace | Previous::QuantifierComma);
         match value {
-            Some(value) => self.cut(bytes, value),
+            Some(value) => self.extract(bytes, value),
             None => {
                 let name_part = self.rest()[bytes..]
                     .find(|c: char| !is_name_part(c))
@@ -222,13 +222,13 @@ impl Lexer<'_> {
             self.text[..self.at].strip_suffix('[').is_some_and(|before| before.ends_with(is_name_part))
                 && self.rest()[bytes..].starts_with(']');
         match value {
-            Some(value) if !self.keep && !is_key => self.cut(bytes, Value::from(value)),
+            Some(value) if !self.keeps_literals && !is_key => self.extract(bytes, Value::from(value)),
             _ => self.copy(bytes),
         }
         self.previous = Previous::Other;
     }
 
-    fn cut(&mut self, bytes: usize, value: Value) {
+    fn extract(&mut self, bytes: usize, value: Value) {
         let (start, first) = (self.at, self.characters);
         self.advance(bytes);
         self.out.template.literals.push((self.out.template.text.len(), type_class(&value)));
@@ -411,7 +411,7 @@ mod tests {
 
     #[test]
     fn arbitrary_input_does_not_panic() {
-        let pieces = [
+        let fragments = [
             "'", "\"", "`", "1", "_", ".", "..", "*", "{", "}", ",", "e", "$", "\\u00e9", "\\", "/*", "*/",
             "//", "é", " ", "\n", "LIMIT",
         ];
@@ -420,7 +420,7 @@ mod tests {
             let mut text = String::new();
             for _ in 0..8 {
                 seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                text.push_str(pieces[(seed >> 33) as usize % pieces.len()]);
+                text.push_str(fragments[(seed >> 33) as usize % fragments.len()]);
             }
             values(&text);
         }

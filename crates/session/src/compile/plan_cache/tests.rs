@@ -12,16 +12,16 @@ use crate::compile::frontend::Frontend;
 
 /// Slowly compiles every query to `RETURN <the first literal>`. Queries containing `bad` fail.
 #[derive(Default)]
-struct Counting {
+struct CountingFrontend {
     calls: AtomicUsize,
 }
 
-impl Frontend for Counting {
+impl Frontend for CountingFrontend {
     fn compile(&self, _: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError> {
         self.calls.fetch_add(1, Ordering::SeqCst);
         std::thread::sleep(Duration::from_millis(20));
         if request.text.contains("bad") {
-            return Err(CompileError::internal("it is bad"));
+            return Err(CompileError::internal("invalid query"));
         }
         let column = if request.literals.is_empty() { json!(["x"]) } else { json!([0]) };
         let value = if request.literals.is_empty() {
@@ -53,14 +53,14 @@ fn warnings(text: &str) -> serde_json::Value {
 }
 
 struct Fixture {
-    frontend: Arc<Counting>,
+    frontend: Arc<CountingFrontend>,
     cache: PlanCache,
 }
 
 impl Fixture {
     fn new(bytes_max: usize) -> Self {
-        let frontend = Arc::new(Counting::default());
-        let planner = Planner::start(Arc::clone(&frontend) as Arc<dyn Frontend>).expect("a thread starts");
+        let frontend = Arc::new(CountingFrontend::default());
+        let planner = Planner::start(Arc::clone(&frontend) as Arc<dyn Frontend>).expect("start the planner");
         Self { frontend, cache: PlanCache::new(planner, bytes_max, "") }
     }
 
@@ -80,7 +80,7 @@ async fn queries_differing_in_literals_share_a_plan_but_not_column_names() {
     let two = fixture.get("  RETURN 22", &Map::new(), &graph).await.expect("compiles");
     let text = fixture.get("RETURN 'a'", &Map::new(), &graph).await.expect("compiles");
     fixture.get("RETURN 1", &Map::new(), &graph).await.expect("compiles");
-    assert_eq!(fixture.calls(), 2, "the string is another type");
+    assert_eq!(fixture.calls(), 2, "a string has a different type");
     assert!(Arc::ptr_eq(&first.plan, &two.plan));
     let fields = [&first, &two, &text].map(|p| p.fields[0].to_string());
     assert_eq!(fields, ["1", "22", "'a'"], "a column is named as it was written");
@@ -102,16 +102,16 @@ async fn concurrent_requests_compile_once() {
         assert!(request.await.expect("task completes"));
     }
     assert_eq!(fixture.calls(), 1);
-    assert!(fixture.cache.in_flight.lock().is_empty(), "nothing is left behind");
+    assert!(fixture.cache.in_flight.lock().is_empty(), "no entry leaks");
 }
 
 #[tokio::test]
 async fn types_of_parameters_and_indexes_are_part_of_the_key() {
     let fixture = Fixture::new(1 << 20);
     let graph = View::default();
-    let with = |value: Value| Map::from_pairs([(Arc::from("x"), value)]);
+    let parameters = |value: Value| Map::from_pairs([(Arc::from("x"), value)]);
     for value in [Value::Integer(1), Value::Integer(2), Value::from("a")] {
-        fixture.get("RETURN $x", &with(value), &graph).await.expect("compiles");
+        fixture.get("RETURN $x", &parameters(value), &graph).await.expect("compiles");
     }
     assert_eq!(fixture.calls(), 2);
     let mut draft = Draft::new(&graph);
@@ -119,8 +119,8 @@ async fn types_of_parameters_and_indexes_are_part_of_the_key() {
         Effect::CreateToken { kind: TokenKind::Label, id: 0, name: Arc::from("L") },
         Effect::CreateToken { kind: TokenKind::PropertyKey, id: 0, name: Arc::from("k") },
     ];
-    names.iter().for_each(|effect| draft.apply(effect).expect("a first token"));
-    fixture.get("RETURN $x", &with(Value::Integer(1)), &draft.view()).await.expect("compiles");
+    names.iter().for_each(|effect| draft.apply(effect).expect("create a token"));
+    fixture.get("RETURN $x", &parameters(Value::Integer(1)), &draft.view()).await.expect("compiles");
     assert_eq!(fixture.calls(), 2, "new tokens do not invalidate plans");
     let index = IndexDefinition {
         id: IndexId(0),
@@ -130,8 +130,8 @@ async fn types_of_parameters_and_indexes_are_part_of_the_key() {
         keys: vec![samyama_graph::KeyId(0)],
         owner: None,
     };
-    draft.apply(&Effect::CreateIndex(index)).expect("a first index");
-    fixture.get("RETURN $x", &with(Value::Integer(1)), &draft.view()).await.expect("compiles");
+    draft.apply(&Effect::CreateIndex(index)).expect("create an index");
+    fixture.get("RETURN $x", &parameters(Value::Integer(1)), &draft.view()).await.expect("compiles");
     assert_eq!(fixture.calls(), 3, "an index may make a better plan");
 }
 
@@ -165,9 +165,9 @@ async fn thread_local_plans_are_reused_until_invalidated() {
     let other = std::thread::scope(|scope| scope.spawn(|| cached(&fixture)).join().expect("task completes"));
     assert!(!Arc::ptr_eq(&first, &other.expect("kept")), "each thread has its own copy");
 
-    let elsewhere = Fixture::new(1 << 20);
-    assert!(cached(&elsewhere).is_none(), "caches are per database");
-    assert!(Arc::ptr_eq(&first, &cached(&fixture).expect("kept")), "and the thread has kept its copy");
+    let other_database = Fixture::new(1 << 20);
+    assert!(cached(&other_database).is_none(), "caches are per database");
+    assert!(Arc::ptr_eq(&first, &cached(&fixture).expect("kept")), "the thread keeps its copy");
     fixture.cache.define_procedures(Arc::from(*b"procedures"));
     assert!(cached(&fixture).is_none(), "the procedures changed");
 }

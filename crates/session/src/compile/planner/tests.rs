@@ -11,12 +11,12 @@ use super::*;
 
 /// Spins on queries starting with `endless` until interrupted, and compiles all others immediately.
 #[derive(Default)]
-struct Endless {
+struct BlockingFrontend {
     in_progress: Mutex<HashSet<u64>>,
     interrupted: Mutex<HashSet<u64>>,
 }
 
-impl Frontend for Endless {
+impl Frontend for BlockingFrontend {
     fn compile(&self, number: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError> {
         if request.text.starts_with("panic") {
             panic!("injected panic");
@@ -72,15 +72,15 @@ async fn one_user_cannot_occupy_all_slow_threads() {
     assert!(frontend.in_progress.lock().len() <= 1);
 }
 
-fn start() -> (Arc<Endless>, Planner) {
-    let frontend = Arc::new(Endless::default());
+fn start() -> (Arc<BlockingFrontend>, Planner) {
+    let frontend = Arc::new(BlockingFrontend::default());
     let planner = Planner::start(Arc::clone(&frontend) as Arc<dyn Frontend>).expect("threads start");
     (frontend, planner)
 }
 
 /// Submits queries that never finish, and waits until at least one of them is being compiled.
 async fn submit_endless(
-    frontend: &Endless,
+    frontend: &BlockingFrontend,
     planner: &Planner,
     count: usize,
 ) -> Vec<tokio::task::JoinHandle<bool>> {

@@ -24,7 +24,7 @@ pub enum DatabaseLookup {
     /// The database is in the catalog but not yet open on this node.
     Opening(Arc<DatabaseRecord>),
     /// Hosted on other members. See [`placement::located`].
-    Elsewhere(Arc<DatabaseRecord>),
+    Remote(Arc<DatabaseRecord>),
     /// The local replica is quarantined for this reason.
     Quarantined(Arc<DatabaseRecord>, Arc<str>),
     Stopped,
@@ -71,7 +71,7 @@ impl OpenDatabases {
             _ if record.is_composite() || record.desired.includes(node) => {
                 DatabaseLookup::Opening(Arc::clone(record))
             }
-            _ => DatabaseLookup::Elsewhere(Arc::clone(record)),
+            _ => DatabaseLookup::Remote(Arc::clone(record)),
         }
     }
 

@@ -6,11 +6,11 @@ use samyama_replica::catalog::DatabaseRecord;
 
 /// Returns the members and leader of a database hosted elsewhere, from its leader's last report. Without a
 /// report, returns the nodes that have or should have a replica.
-pub fn located(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports) -> RaftStatus {
+pub fn locate(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports) -> RaftStatus {
     let group = record.group;
     let DesiredGroup { primaries, secondaries, .. } = &record.desired;
-    let led = reports.leader(group);
-    let votes = |node: MemberId| match led {
+    let leader_report = reports.leader(group);
+    let votes = |node: MemberId| match leader_report {
         Some((_, members)) => members.iter().find(|(member, _)| *member == node).map(|(_, votes)| *votes),
         None if secondaries.contains(&node) => Some(false),
         None => (primaries.contains(&node) || reports.state(node, group).is_some()).then_some(true),
@@ -21,12 +21,12 @@ pub fn located(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports)
         member.lag_entries = None;
         votes(member.id).map(|votes| member.voter = votes).is_some()
     });
-    RaftStatus { leader: led.map(|(leader, _)| leader), ..status }
+    RaftStatus { leader: leader_report.map(|(leader, _)| leader), ..status }
 }
 
 /// Describes how a running database falls short of its desired placement, if it does. An unreachable or
 /// quarantined node only counts if it is needed as a new voter.
-pub fn missing(record: &DatabaseRecord, reports: &Reports) -> Option<String> {
+pub fn pending_reason(record: &DatabaseRecord, reports: &Reports) -> Option<String> {
     let group = record.group;
     let DesiredGroup { primaries, secondaries, .. } = &record.desired;
     let Some((_, members)) = reports.leader(group) else { return Some("it has no leader".into()) };

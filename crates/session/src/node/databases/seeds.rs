@@ -29,7 +29,7 @@ pub struct Seeds(Arc<Mutex<BTreeMap<String, View>>>);
 
 impl Seeds {
     /// Keeps a seed for a limited time, and returns its id.
-    pub fn keep(&self, seed: View) -> String {
+    pub fn insert(&self, seed: View) -> String {
         let id = random_uuid();
         self.0.lock().insert(id.clone(), seed);
         let (seeds, expiring) = (self.clone(), id.clone());
@@ -51,14 +51,14 @@ impl Seeds {
 
 /// Reads and verifies a seed. Aborts before the process runs out of memory.
 pub fn read(input: impl Read, memory: &MemoryManager) -> io::Result<View> {
-    let mut input = WithinMemory { input, memory, unmeasured_bytes: 0 };
+    let mut input = MemoryLimitedReader { input, memory, unmeasured_bytes: 0 };
     let seed = samyama_graph::read_snapshot(&mut input)?;
     input.measure()?;
     Ok(seed)
 }
 
 /// Reads the seed in a data directory, if there is one.
-pub fn in_directory(directory: &str, memory: &MemoryManager) -> io::Result<Option<View>> {
+pub fn read_from_directory(directory: &str, memory: &MemoryManager) -> io::Result<Option<View>> {
     let path = Path::new(directory).join(FILE);
     if directory.is_empty() || !path.is_file() {
         return Ok(None);
@@ -66,13 +66,13 @@ pub fn in_directory(directory: &str, memory: &MemoryManager) -> io::Result<Optio
     read(BufReader::new(File::open(path)?), memory).map(Some)
 }
 
-struct WithinMemory<'a, R> {
+struct MemoryLimitedReader<'a, R> {
     input: R,
     memory: &'a MemoryManager,
     unmeasured_bytes: usize,
 }
 
-impl<R> WithinMemory<'_, R> {
+impl<R> MemoryLimitedReader<'_, R> {
     fn measure(&mut self) -> io::Result<()> {
         self.unmeasured_bytes = 0;
         if self.memory.may_grow(MEASURED_BYTES) {
@@ -84,7 +84,7 @@ impl<R> WithinMemory<'_, R> {
     }
 }
 
-impl<R: Read> Read for WithinMemory<'_, R> {
+impl<R: Read> Read for MemoryLimitedReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.unmeasured_bytes >= MEASURED_BYTES {
             self.measure()?;

@@ -19,19 +19,19 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A slow preferred leader never receives leadership, so the wait for it is bounded.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What a command with WAIT waits for.
-pub struct Awaited {
+/// The target of a WAIT clause.
+pub struct WaitTarget {
     pub name: Arc<str>,
     limit: Duration,
     /// The group that had this name before the command, and its voters.
     before: Option<(GroupId, Vec<MemberId>)>,
 }
 
-impl Awaited {
+impl WaitTarget {
     /// Must be called before the command takes effect, because the voters of a dropped database are no longer
     /// known.
     pub fn new(node_context: &NodeContext, name: Arc<str>, limit: Duration) -> Self {
-        Awaited { before: voters(node_context, &name), name, limit }
+        WaitTarget { before: voters(node_context, &name), name, limit }
     }
 }
 
@@ -45,7 +45,7 @@ fn voters(node_context: &NodeContext, name: &str) -> Option<(GroupId, Vec<Member
     let (group, reports) = (record.group, node_context.reports());
     let mut members = match node_context.database(name) {
         DatabaseLookup::Open(database) => database.raft.status().members,
-        _ => node_context.located(record).members,
+        _ => node_context.locate(record).members,
     };
     // A future primary is not a voter until its replica is built.
     members
@@ -60,8 +60,8 @@ enum WaitState {
     /// The leadership is about to be transferred, which would abort the client's next transactions.
     Transferring,
     Missing(String),
-    /// Waiting does not help.
-    Impossible(String),
+    /// The target state cannot be reached.
+    Failed(String),
 }
 
 /// Waits until a database has a leader and its desired placement, or until it is closed if it was stopped or
@@ -69,23 +69,23 @@ enum WaitState {
 ///
 /// # Errors
 /// Describes what is still pending at the timeout.
-pub async fn until_done(node_context: &NodeContext, awaited: &Awaited) -> Result<(), String> {
-    let (began, limit, mut pause) = (Instant::now(), awaited.limit, POLL_INTERVAL_MIN);
+pub async fn wait_for_completion(node_context: &NodeContext, target: &WaitTarget) -> Result<(), String> {
+    let (started, limit, mut pause) = (Instant::now(), target.limit, POLL_INTERVAL_MIN);
     // The statement may have run on another member, so catch up first.
     drop(node_context.system().read_index_within(limit).await);
     let mut placed_at = None;
     loop {
-        match progress(node_context, awaited).await {
+        match progress(node_context, target).await {
             WaitState::Done => return Ok(()),
             WaitState::Transferring => {
                 let waited = placed_at.get_or_insert_with(Instant::now).elapsed();
-                if waited >= TRANSFER_TIMEOUT || began.elapsed() >= limit {
+                if waited >= TRANSFER_TIMEOUT || started.elapsed() >= limit {
                     return Ok(());
                 }
             }
-            WaitState::Closing if began.elapsed() >= limit.min(CLOSE_TIMEOUT) => return Ok(()),
-            WaitState::Missing(what) if began.elapsed() >= limit => return Err(what),
-            WaitState::Impossible(reason) => return Err(reason),
+            WaitState::Closing if started.elapsed() >= limit.min(CLOSE_TIMEOUT) => return Ok(()),
+            WaitState::Missing(pending) if started.elapsed() >= limit => return Err(pending),
+            WaitState::Failed(reason) => return Err(reason),
             WaitState::Closing | WaitState::Missing(_) => {}
         }
         tokio::time::sleep(pause).await;
@@ -93,8 +93,8 @@ pub async fn until_done(node_context: &NodeContext, awaited: &Awaited) -> Result
     }
 }
 
-async fn progress(node_context: &NodeContext, awaited: &Awaited) -> WaitState {
-    let name = &*awaited.name;
+async fn progress(node_context: &NodeContext, target: &WaitTarget) -> WaitState {
+    let name = &*target.name;
     let named = node_context.database(name);
     let is_open = node_context.databases().iter().any(|open| *open.name == *name);
     let has_logs = matches!(node_context.system().raft, Consensus::Raft(_));
@@ -113,14 +113,14 @@ async fn progress(node_context: &NodeContext, awaited: &Awaited) -> WaitState {
         *group == GroupId::SYSTEM
             || catalog.databases.values().any(|record| record.group == *group && !record.desired.is_stopped)
     };
-    if let Some((group, voters)) = awaited.before.as_ref().filter(|(group, _)| !runs(group))
+    if let Some((group, voters)) = target.before.as_ref().filter(|(group, _)| !runs(group))
         && let Some(reason) = may_still_commit(node_context, *group, voters, &reports)
     {
         return WaitState::Missing(reason);
     }
     match catalog.databases.get(name) {
         Some(record) if record.is_composite() => WaitState::Done,
-        Some(record) if !record.desired.is_stopped => running(record, &reports),
+        Some(record) if !record.desired.is_stopped => running_state(record, &reports),
         _ => {
             let mut replicas = reports.0.values().flat_map(|report| &report.replicas);
             let is_closing =
@@ -152,8 +152,8 @@ fn may_still_commit(
     })
 }
 
-fn running(record: &DatabaseRecord, reports: &Reports) -> WaitState {
-    let Some(missing) = placement::missing(record, reports) else {
+fn running_state(record: &DatabaseRecord, reports: &Reports) -> WaitState {
+    let Some(missing) = placement::pending_reason(record, reports) else {
         let is_due = placement::is_transfer_due(record.group, &record.desired, reports);
         return if is_due { WaitState::Transferring } else { WaitState::Done };
     };
@@ -166,7 +166,7 @@ fn running(record: &DatabaseRecord, reports: &Reports) -> WaitState {
     });
     let quarantined: Vec<_> = quarantined.collect();
     match !quarantined.is_empty() && 2 * quarantined.len() >= primaries.len() {
-        true => WaitState::Impossible(quarantined.join("; ")),
+        true => WaitState::Failed(quarantined.join("; ")),
         false => WaitState::Missing(missing),
     }
 }

@@ -28,11 +28,11 @@ pub fn copy_row(
 
 fn copy(value: &Value, entities: &dyn Entities, memory: &mut OutputMemory) -> Result<Value, OutOfMemory> {
     Ok(match value {
-        Value::Node(id) => Value::Copied(charged(memory, || node(*id, entities))?),
-        Value::Relationship(id) => Value::Copied(charged(memory, || relationship(*id, entities))?),
+        Value::Node(id) => Value::Copied(copy_and_charge(memory, || node(*id, entities))?),
+        Value::Relationship(id) => Value::Copied(copy_and_charge(memory, || relationship(*id, entities))?),
         Value::VirtualRelationship(relationship) => {
             let properties = copy_map(&relationship.properties, entities, memory)?;
-            Value::Copied(charged(memory, || {
+            Value::Copied(copy_and_charge(memory, || {
                 Copied::Relationship(CopiedRelationship {
                     graph: entities.database_uuid().into(),
                     id: relationship.id,
@@ -44,12 +44,12 @@ fn copy(value: &Value, entities: &dyn Entities, memory: &mut OutputMemory) -> Re
             })?)
         }
         Value::Path(path) => {
-            let mut parts = vec![charged(memory, || node(path.start, entities))?];
+            let mut parts = vec![copy_and_charge(memory, || node(path.start, entities))?];
             for step in &path.steps {
-                parts.push(charged(memory, || relationship(step.relationship, entities))?);
-                parts.push(charged(memory, || node(step.node, entities))?);
+                parts.push(copy_and_charge(memory, || relationship(step.relationship, entities))?);
+                parts.push(copy_and_charge(memory, || node(step.node, entities))?);
             }
-            Value::Copied(charged(memory, || Copied::Path(parts))?)
+            Value::Copied(copy_and_charge(memory, || Copied::Path(parts))?)
         }
         Value::List(items) => {
             memory.charge(CONTAINER_BYTES + size_of_val(&items[..]))?;
@@ -74,7 +74,10 @@ fn copy_map(map: &Map, entities: &dyn Entities, memory: &mut OutputMemory) -> Re
 }
 
 /// Copies one entity and charges for the allocation.
-fn charged(memory: &mut OutputMemory, copy: impl FnOnce() -> Copied) -> Result<Arc<Copied>, OutOfMemory> {
+fn copy_and_charge(
+    memory: &mut OutputMemory,
+    copy: impl FnOnce() -> Copied,
+) -> Result<Arc<Copied>, OutOfMemory> {
     let before = balance_bytes();
     let copy = Arc::new(copy());
     memory.charge(balance_bytes().wrapping_sub(before).max(0).cast_unsigned()).map(|()| copy)

@@ -39,14 +39,14 @@ pub(super) fn find(
         })
     });
     found.ok_or_else(|| match catalog.databases.get(catalog.resolve(&name)) {
-        _ if query.by_element_id => ExecError::no_graph_of(&query.graph),
-        Some(_) => ExecError::no_constituent(&name, composite),
+        _ if query.by_element_id => ExecError::unknown_element_id(&query.graph),
+        Some(_) => ExecError::not_a_constituent(&name, composite),
         None => ExecError::graph_not_found(&name),
     })
 }
 
 /// Returns the names of the graphs that a user may use, with their properties.
-pub(super) fn listed(
+pub(super) fn list(
     node_context: &NodeContext,
     composite: &str,
     user: &SecurityContext,

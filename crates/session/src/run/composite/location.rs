@@ -21,8 +21,8 @@ pub(super) enum PartLocation {
 }
 
 impl PartLocation {
-    /// Returns whether the failure of any statement ends the transaction. Another member then ignores all further requests.
-    pub fn ends_at_any_failure(&self) -> bool {
+    /// Returns whether any statement failure aborts the transaction, as it does on a remote member.
+    pub fn aborts_on_failure(&self) -> bool {
         matches!(self, PartLocation::Remote(_))
     }
 
@@ -58,7 +58,7 @@ impl PartLocation {
         }
     }
 
-    /// Waits for `next`. Meanwhile the transaction ends if it is terminated or out of time, which frees its views.
+    /// Waits for `next`. If the transaction is terminated or times out first, aborts it to free its views.
     pub async fn idle_until<T>(&mut self, next: impl Future<Output = T>) -> T {
         let PartLocation::Local(session) = self else { return next.await };
         tokio::select! {
@@ -131,19 +131,19 @@ impl Remote {
         let mut failure = failures::no_leader();
         for node in self.members.clone() {
             let may_be_pooled = self.forwarder.has_idle(node);
-            let mut begun = self.begin_at(node, options, records).await;
-            if may_be_pooled && matches!(begun, Err(ForwardError::Lost(_))) {
+            let mut started = self.begin_at(node, options, records).await;
+            if may_be_pooled && matches!(started, Err(ForwardError::Lost(_))) {
                 // The member may have restarted since its connections were put into the pool.
                 self.forwarder.evict_idle(node);
-                begun = self.begin_at(node, options, records).await;
+                started = self.begin_at(node, options, records).await;
             }
-            match begun {
+            match started {
                 Ok(open) => {
                     self.open = Some(open);
                     return Ok(());
                 }
                 Err(ForwardError::Remote(recorded))
-                    if recorded.code != codes::NOT_A_LEADER && !failures::is_not_done(&recorded) =>
+                    if recorded.code != codes::NOT_A_LEADER && !failures::had_no_effect(&recorded) =>
                 {
                     return Err(recorded);
                 }

@@ -33,7 +33,7 @@ pub use self::transaction::CompositeTransaction;
 
 /// Returns the connection info to present to other members, so that they send lossless values regardless of
 /// the client's protocol version.
-fn complete_values(info: &ConnectionInfo) -> Arc<ConnectionInfo> {
+fn lossless_connection_info(info: &ConnectionInfo) -> Arc<ConnectionInfo> {
     Arc::new(ConnectionInfo {
         version: (Version::NEWEST.major, Version::NEWEST.minor),
         utc_datetimes: true,
@@ -52,12 +52,12 @@ impl ClientSession {
             node_context: Arc::clone(&self.client.node_context),
             caller: SessionClient {
                 forwarder: Arc::clone(&self.forwarder),
-                info: complete_values(&self.client.info),
+                info: lossless_connection_info(&self.client.info),
                 principal: self.client.identity.principal().clone(),
             },
             memory: Arc::clone(&settings.database.memory),
         };
-        let parent_session = Some(self.client.registration.own_transaction().client_session());
+        let parent_session = Some(self.client.registration.transaction_handle().client_session());
         let options = TransactionOptions { parent_session, ..options.clone() };
         CompositeTransaction::new(&settings.database.name, client, options, settings.deadline)
     }
@@ -66,9 +66,9 @@ impl ClientSession {
     /// an explicit transaction, commits.
     pub(super) async fn start_on_composite(&mut self, pending: Box<Pending>) -> Result<ResultState, Failure> {
         let settings = Arc::clone(&pending.admitted.settings);
-        let (transaction, began_ns) = match &self.open {
+        let (transaction, started_ns) = match &self.open {
             Some(open) => match &open.mode {
-                Mode::Composite(transaction) => (Arc::clone(transaction), open.began_ns),
+                Mode::Composite(transaction) => (Arc::clone(transaction), open.started_ns),
                 _ => return Err(invalid("There is no open transaction.")),
             },
             None => {
@@ -76,7 +76,7 @@ impl ClientSession {
                 (self.begin_on_composite(&settings, &options), now_ns())
             }
         };
-        let is_alone = self.open.is_none();
+        let is_auto_commit = self.open.is_none();
         let is_write = pending.admitted.prepared.plan.kind() != PlanKind::Read;
         if is_write || settings.level == ReadLevel::Linearizable {
             // The list of graphs is in `system`, and may have been changed through another member.
@@ -89,7 +89,7 @@ impl ClientSession {
         }
         let mut resources = Resources::clone(&settings.database.resources);
         resources.constituents = Some(Arc::<CompositeTransaction>::clone(&transaction));
-        let statement = Statement { resources: Arc::new(resources), ..self.statement(&pending, began_ns) };
+        let statement = Statement { resources: Arc::new(resources), ..self.statement(&pending, started_ns) };
         let bytes_max = statement.memory_bytes_max;
         let published = settings.database.published();
         let running = async {
@@ -112,16 +112,16 @@ impl ClientSession {
         };
         let rows = self.client.interrupt.guard(Box::pin(running)).await?;
         let rows = rows.map_err(|error| from_exec_error(&error, settings.client_timeout))?;
-        let mut running = pending.running(rows, published.position());
+        let mut running = pending.into_running(rows, published.position());
         if is_write {
             running.read = false;
             running.counters = transaction.take_counters();
         }
-        if is_write && is_alone {
+        if is_write && is_auto_commit {
             running.security.check_current().map_err(|error| from_exec_error(&error, false))?;
             // Not interruptible, because the client must learn the outcome of its write.
             running.bookmark = transaction.commit().await?;
-        } else if is_alone {
+        } else if is_auto_commit {
             running.composite = Some(transaction);
         }
         Ok(ResultState::Running(running))

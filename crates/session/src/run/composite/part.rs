@@ -21,8 +21,8 @@ use crate::failures::{self, as_error};
 use crate::forward::RecordDigest;
 use crate::forward::zones::BundledZones;
 use crate::limits::{GRAPH_PULL_ROWS, TRANSCRIPT_BYTES_MAX, TRANSCRIPT_STATEMENTS_MAX};
-use crate::run::summary::counters_of;
-use crate::shares::memory::{Charge, TenantMemory, Unsent};
+use crate::run::summary::parse_counters;
+use crate::shares::memory::{Charge, TenantMemory, UnsentGuard};
 
 /// How often to check for cancellation while waiting for rows.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -50,7 +50,7 @@ struct PartResult {
     text: Arc<str>,
     parameters: Arc<Map>,
     seen: RecordDigest,
-    is_over: bool,
+    is_done: bool,
     _charge: Charge,
 }
 
@@ -60,7 +60,7 @@ enum Command {
         request: PartQuery,
         response: PartReply,
         /// Whether to record it in the transcript.
-        is_kept: bool,
+        is_recorded: bool,
     },
     Pull(u64),
     Abandon(u64),
@@ -76,7 +76,7 @@ struct PartMessage {
     rows: Vec<Vec<Value>>,
     has_more: bool,
     /// Accounts for the rows until they are consumed.
-    unsent: Vec<Unsent>,
+    unsent: Vec<UnsentGuard>,
 }
 
 /// The open transaction in one part. Dropping it rolls back.
@@ -126,22 +126,22 @@ impl Part {
     }
 
     /// Sends a statement, and does not wait for its rows.
-    pub fn ask(&mut self, request: PartQuery) -> Box<dyn GraphRows> {
-        let (response, pieces) = mpsc::unbounded_channel();
+    pub fn submit(&mut self, request: PartQuery) -> Box<dyn GraphRows> {
+        let (response, messages) = mpsc::unbounded_channel();
         let number = self.next;
         self.next += 1;
         if !request.writes {
             self.request_bytes += request.memory_bytes();
         }
-        let is_kept = !request.writes && !self.has_read_too_much();
+        let is_recorded = !request.writes && !self.exceeds_replay_limit();
         // If the task has exited, the row stream reports it.
-        drop(self.commands.send(Command::Run { number, request, response, is_kept }));
+        drop(self.commands.send(Command::Run { number, request, response, is_recorded }));
         let (commands, runtime) = (self.commands.clone(), Handle::current());
-        Box::new(PartRows { number, commands, pieces, runtime, in_use: Vec::new(), is_over: false })
+        Box::new(PartRows { number, commands, messages, runtime, in_use: Vec::new(), is_done: false })
     }
 
     /// Returns whether its reads are too large to replay.
-    pub fn has_read_too_much(&self) -> bool {
+    pub fn exceeds_replay_limit(&self) -> bool {
         self.next > TRANSCRIPT_STATEMENTS_MAX as u64 || self.request_bytes > TRANSCRIPT_BYTES_MAX
     }
 
@@ -165,58 +165,58 @@ impl Part {
 struct PartRows {
     number: u64,
     commands: mpsc::UnboundedSender<Command>,
-    pieces: mpsc::UnboundedReceiver<Result<PartMessage, Failure>>,
+    messages: mpsc::UnboundedReceiver<Result<PartMessage, Failure>>,
     runtime: Handle,
     /// The memory of the rows that were returned last.
-    in_use: Vec<Unsent>,
-    is_over: bool,
+    in_use: Vec<UnsentGuard>,
+    is_done: bool,
 }
 
 impl GraphRows for PartRows {
     fn next(&mut self, wait_limits: &WaitLimits) -> Result<Option<Vec<Vec<Value>>>, ExecError> {
         self.in_use.clear();
-        if self.is_over {
+        if self.is_done {
             return Ok(None);
         }
-        let pieces = &mut self.pieces;
-        let piece = self.runtime.block_on(async {
+        let messages = &mut self.messages;
+        let message = self.runtime.block_on(async {
             loop {
                 wait_limits.check()?;
-                if let Ok(piece) = tokio::time::timeout(POLL_INTERVAL, pieces.recv()).await {
-                    return Ok::<_, ExecError>(piece);
+                if let Ok(message) = tokio::time::timeout(POLL_INTERVAL, messages.recv()).await {
+                    return Ok::<_, ExecError>(message);
                 }
             }
         })?;
-        let gone = || ExecError::internal("the session of another graph has ended");
-        let piece = piece.ok_or_else(gone)?.map_err(|failure| {
-            self.is_over = true;
+        let closed = || ExecError::internal("the session of another graph has ended");
+        let message = message.ok_or_else(closed)?.map_err(|failure| {
+            self.is_done = true;
             as_error(failure)
         })?;
-        self.is_over = !piece.has_more;
-        if piece.has_more {
+        self.is_done = !message.has_more;
+        if message.has_more {
             // Prefetch the next batch.
             drop(self.commands.send(Command::Pull(self.number)));
         }
-        self.in_use = piece.unsent;
-        Ok(Some(piece.rows))
+        self.in_use = message.unsent;
+        Ok(Some(message.rows))
     }
 }
 
 impl Drop for PartRows {
     fn drop(&mut self) {
-        if !self.is_over {
+        if !self.is_done {
             drop(self.commands.send(Command::Abandon(self.number)));
         }
     }
 }
 
 /// Collects the rows of one pull.
-struct Received {
+struct RowCollector {
     rows: Vec<Vec<Value>>,
     memory: Arc<TenantMemory>,
     /// Accounts for a row while it is copied or decoded.
     output: OutputMemory,
-    unsent: Vec<Unsent>,
+    unsent: Vec<UnsentGuard>,
     /// The size of the rows that `unsent` does not cover yet.
     bytes: usize,
     /// Why no more rows are accepted.
@@ -226,7 +226,7 @@ struct Received {
     is_corrupt: bool,
 }
 
-impl Received {
+impl RowCollector {
     fn new(seen: RecordDigest, memory: &Arc<TenantMemory>) -> Self {
         let reader = RecordReader::new(Arc::new(BundledZones));
         Self {
@@ -270,7 +270,7 @@ impl Received {
     }
 }
 
-impl RecordSink for Received {
+impl RecordSink for RowCollector {
     fn record(&mut self, values: &[Value], entities: &dyn Entities) {
         let row = copy_row(values, entities, &mut self.output);
         self.push(row.ok());
@@ -312,7 +312,7 @@ struct PartServer {
     open: BTreeMap<u64, OpenResult>,
     /// The reads so far, replayed if the transaction later writes to this part.
     transcript: Vec<PartResult>,
-    /// What all statements of the transaction have changed.
+    /// The transaction's cumulative update counters.
     counters: Arc<Mutex<Counters>>,
     /// Why the transaction cannot continue.
     failure: Option<Failure>,
@@ -328,8 +328,8 @@ impl PartServer {
         self.failure = self.begin(options, earlier).await.err();
         while let Some(command) = self.location.idle_until(commands.recv()).await {
             match command {
-                Command::Run { number, request, response, is_kept } => {
-                    self.run(number, request, response, is_kept).await
+                Command::Run { number, request, response, is_recorded } => {
+                    self.run(number, request, response, is_recorded).await
                 }
                 Command::Pull(number) => self.pull(number).await,
                 Command::Abandon(number) => {
@@ -364,18 +364,18 @@ impl PartServer {
             Some(earlier) => earlier.finish().await?,
             None => Vec::new(),
         };
-        self.location.begin(options, &mut Received::new(RecordDigest::default(), &self.memory)).await?;
+        self.location.begin(options, &mut RowCollector::new(RecordDigest::default(), &self.memory)).await?;
         for recorded in transcript {
             let result = self.location.run(recorded.text, recorded.parameters).await?;
-            let mut received = Received::new(RecordDigest::default(), &self.memory);
-            let max_count = (!recorded.is_over).then_some(recorded.seen.count);
+            let mut received = RowCollector::new(RecordDigest::default(), &self.memory);
+            let max_count = (!recorded.is_done).then_some(recorded.seen.count);
             let pulled = self.location.pull(result, max_count, &mut received).await;
             let pulled = received.reserve().and(pulled)?;
-            let is_over = matches!(pulled, PullReply::Done(_));
-            if received.seen != recorded.seen || (recorded.is_over && !is_over) {
+            let is_done = matches!(pulled, PullReply::Done(_));
+            if received.seen != recorded.seen || (recorded.is_done && !is_done) {
                 return Err(failures::changed_since_read());
             }
-            if !is_over {
+            if !is_done {
                 self.location.abandon(result, &mut received).await?;
             }
         }
@@ -384,12 +384,12 @@ impl PartServer {
 
     async fn abandon(&mut self, result: Option<i64>) {
         if self.failure.is_none() {
-            let mut nothing = Received::new(RecordDigest::default(), &self.memory);
-            self.failure = self.location.abandon(result, &mut nothing).await.err();
+            let mut empty = RowCollector::new(RecordDigest::default(), &self.memory);
+            self.failure = self.location.abandon(result, &mut empty).await.err();
         }
     }
 
-    async fn run(&mut self, number: u64, request: PartQuery, response: PartReply, is_kept: bool) {
+    async fn run(&mut self, number: u64, request: PartQuery, response: PartReply, is_recorded: bool) {
         if let Some(failure) = &self.failure {
             drop(response.send(Err(failure.clone())));
             return;
@@ -398,7 +398,7 @@ impl PartServer {
             // It was prefetched, but its query has since finished, for example at a LIMIT.
             return;
         }
-        let charge = match is_kept.then(|| self.memory.charge(request.memory_bytes())).transpose() {
+        let charge = match is_recorded.then(|| self.memory.charge(request.memory_bytes())).transpose() {
             Ok(charge) => charge,
             Err(error) => return drop(response.send(Err(failures::from_exec_error(&error, false)))),
         };
@@ -408,7 +408,7 @@ impl PartServer {
             Ok(result) => {
                 let seen = RecordDigest::default();
                 let recorded = charge.map(|_charge| {
-                    self.transcript.push(PartResult { text, parameters, seen, is_over: false, _charge });
+                    self.transcript.push(PartResult { text, parameters, seen, is_done: false, _charge });
                     self.transcript.len() - 1
                 });
                 self.open.insert(number, OpenResult { result, response, writes, recorded, seen });
@@ -424,22 +424,22 @@ impl PartServer {
             return drop(open.response.send(Err(failure.clone())));
         }
         loop {
-            let mut received = Received::new(open.seen, &self.memory);
+            let mut received = RowCollector::new(open.seen, &self.memory);
             let reply = self.location.pull(open.result, Some(GRAPH_PULL_ROWS), &mut received).await;
             open.seen = received.seen;
-            let is_over = matches!(reply, Ok(PullReply::Done(_)));
+            let is_done = matches!(reply, Ok(PullReply::Done(_)));
             if let Some(recorded) = open.recorded {
                 let recorded = &mut self.transcript[recorded];
-                (recorded.seen, recorded.is_over) = (open.seen, is_over);
+                (recorded.seen, recorded.is_done) = (open.seen, is_done);
             }
-            let piece = self.piece(reply, received);
-            let has_failed = piece.is_err();
+            let message = self.build_message(reply, received);
+            let has_failed = message.is_err();
             // A failed write must prevent the commit, even if its result was never read.
-            if open.writes || self.location.ends_at_any_failure() {
-                self.failure = piece.as_ref().err().cloned();
+            if open.writes || self.location.aborts_on_failure() {
+                self.failure = message.as_ref().err().cloned();
             }
-            let sent = open.response.send(piece);
-            if is_over || has_failed {
+            let sent = open.response.send(message);
+            if is_done || has_failed {
                 return;
             }
             if sent.is_err() && !open.writes {
@@ -452,16 +452,16 @@ impl PartServer {
         }
     }
 
-    fn piece(
+    fn build_message(
         &self,
         reply: Result<PullReply, Failure>,
-        mut received: Received,
+        mut received: RowCollector,
     ) -> Result<PartMessage, Failure> {
         received.reserve()?;
         let has_more = match reply? {
             PullReply::HasMore => true,
             PullReply::Done(summary) => {
-                *self.counters.lock() += counters_of(&summary);
+                *self.counters.lock() += parse_counters(&summary);
                 false
             }
         };

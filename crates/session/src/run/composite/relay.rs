@@ -15,8 +15,8 @@ use samyama_raft::{Leadership, MemberId};
 use samyama_replica::writer::ProposalLog;
 use tokio::runtime::Handle;
 
-use super::complete_values;
 use super::location::{PartLocation, Remote};
+use super::lossless_connection_info;
 use super::part::{Part, PartQuery};
 use crate::failures::{as_error, no_leader};
 use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY};
@@ -26,9 +26,9 @@ use crate::node::resources::SessionState;
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A procedure that runs on the leader. Node arguments are replaced with their ids.
-pub struct OnLeader(pub Arc<dyn SessionProcedure>);
+pub struct LeaderProcedure(pub Arc<dyn SessionProcedure>);
 
-impl SessionProcedure for OnLeader {
+impl SessionProcedure for LeaderProcedure {
     fn declaration(&self) -> &Declaration {
         self.0.declaration()
     }
@@ -40,7 +40,7 @@ impl SessionProcedure for OnLeader {
         context: &mut dyn ProcedureContext,
     ) -> Result<Box<dyn RowCursor>, ExecError> {
         if !context.wait_limits().may_wait {
-            return Err(ExecError::budget_spent());
+            return Err(ExecError::budget_exceeded());
         }
         let with_ids =
             |argument: &Value| Ok(nodes_as_ids(argument, context)?.unwrap_or_else(|| argument.clone()));
@@ -134,14 +134,14 @@ pub fn leader_state(
         return Err(as_error(no_leader()));
     };
     let database = &session.database;
-    let mut kept = database.leader_state.lock();
+    let mut slot = database.leader_state.lock();
     if let Some(state) =
-        kept.as_ref().filter(|(of, _)| *of == leadership).and_then(|(_, state)| state.upgrade())
+        slot.as_ref().filter(|(owner, _)| *owner == leadership).and_then(|(_, state)| state.upgrade())
     {
         return Ok(state);
     }
     let (state, mut ready, replica) = (new(), database.raft.ready(), Arc::clone(&database.replica));
-    *kept = Some((leadership, Arc::downgrade(&state)));
+    *slot = Some((leadership, Arc::downgrade(&state)));
     let owned = Arc::clone(&state);
     Handle::current().spawn(async move {
         tokio::select! {
@@ -167,7 +167,7 @@ fn relay(
     let (Some(client), Some(memory)) = (client, &session.memory) else { return Err(as_error(no_leader())) };
     let remote = Remote {
         forwarder: Arc::clone(&client.forwarder),
-        info: complete_values(&client.info),
+        info: lossless_connection_info(&client.info),
         principal: client.principal.clone(),
         memory: Arc::clone(memory),
         members: vec![leader],
@@ -177,7 +177,7 @@ fn relay(
     let left_ms = |until: Instant| until.saturating_duration_since(Instant::now()).as_millis() as u64;
     let options = TransactionOptions {
         read_only: true,
-        metadata: metadata_of(session, &arguments, context),
+        metadata: call_metadata(session, &arguments, context),
         impersonated_user: context
             .caller()
             .security
@@ -191,15 +191,16 @@ fn relay(
     let parameters = Map::from_pairs(
         declaration.arguments.iter().map(|argument| Arc::clone(&argument.name)).zip(arguments),
     );
-    let text = call_of(declaration, context).into();
+    let text = call_statement(declaration, context).into();
     let mut part = Part::open(memory, PartLocation::Remote(Box::new(remote)), options, None, Arc::default());
-    let rows = part.ask(PartQuery { text, parameters: Arc::new(parameters), writes: false, reserved: None });
+    let rows =
+        part.submit(PartQuery { text, parameters: Arc::new(parameters), writes: false, reserved: None });
     Ok(Box::new(RelayedRows { rows, part: Some(part) }))
 }
 
 /// Returns the transaction metadata. A projection is pinned to the statement's snapshot, because the
 /// statement could not resolve nodes that the leader created later. This requires history.
-fn metadata_of(session: &SessionState, arguments: &[Value], context: &dyn ProcedureContext) -> Arc<Map> {
+fn call_metadata(session: &SessionState, arguments: &[Value], context: &dyn ProcedureContext) -> Arc<Map> {
     let metadata = session.transaction.metadata();
     // A map instead of a projection name defines an anonymous projection.
     let projects = context.declaration().projects_graph || matches!(arguments.first(), Some(Value::Map(_)));
@@ -220,7 +221,7 @@ fn metadata_of(session: &SessionState, arguments: &[Value], context: &dyn Proced
 }
 
 /// Returns the statement that calls a procedure with parameters. It has null for the columns that the caller does not use.
-fn call_of(declaration: &Declaration, context: &dyn ProcedureContext) -> String {
+fn call_statement(declaration: &Declaration, context: &dyn ProcedureContext) -> String {
     let arguments: Vec<_> =
         declaration.arguments.iter().map(|argument| format!("$`{}`", argument.name)).collect();
     let (mut yielded, mut returned) = (Vec::new(), Vec::new());
@@ -251,7 +252,7 @@ impl RowCursor for RelayedRows {
             if let Value::Copied(copy) = value
                 && let Copied::Path(parts) = &**copy
             {
-                *value = with_own_nodes(parts, context)?;
+                *value = with_local_nodes(parts, context)?;
             }
         }
         if let Some(part) = self.part.take_if(|_| rows.is_none()) {
@@ -264,8 +265,8 @@ impl RowCursor for RelayedRows {
 
 /// The leader copied the path's nodes from its current graph, but the statement must see them as of its own
 /// snapshot.
-fn with_own_nodes(parts: &[Arc<Copied>], context: &mut dyn ProcedureContext) -> Result<Value, ExecError> {
-    let own = |part: &Arc<Copied>| {
+fn with_local_nodes(parts: &[Arc<Copied>], context: &mut dyn ProcedureContext) -> Result<Value, ExecError> {
+    let to_local = |part: &Arc<Copied>| {
         context.step()?;
         context.ensure_memory(0)?;
         Ok(match &**part {
@@ -273,5 +274,5 @@ fn with_own_nodes(parts: &[Arc<Copied>], context: &mut dyn ProcedureContext) -> 
             _ => Arc::clone(part),
         })
     };
-    Ok(Copied::Path(parts.iter().map(own).collect::<Result<_, ExecError>>()?).into())
+    Ok(Copied::Path(parts.iter().map(to_local).collect::<Result<_, ExecError>>()?).into())
 }

@@ -76,12 +76,12 @@ impl CompositeTransaction {
     }
 
     /// Returns whether no graph has been used yet.
-    pub fn is_untouched(&self) -> bool {
+    pub fn is_unused(&self) -> bool {
         let parts = self.parts.lock();
         parts.reading.is_empty() && parts.writing.is_none()
     }
 
-    /// Returns what the statements since the last call have changed.
+    /// Returns the update counters since the last call.
     pub(super) fn take_counters(&self) -> Counters {
         std::mem::take(&mut *self.counters.lock())
     }
@@ -92,10 +92,10 @@ impl CompositeTransaction {
         let (node_context, forwarder, info) =
             (Arc::clone(node_context), Arc::clone(forwarder), Arc::clone(info));
         let location = match node_context.database(database) {
-            DatabaseLookup::Elsewhere(record) | DatabaseLookup::Quarantined(record, _) => {
+            DatabaseLookup::Remote(record) | DatabaseLookup::Quarantined(record, _) => {
                 let principal = principal.clone();
                 let bookmark_prefix = bookmark_prefix(database, record.group);
-                let status = node_context.located(&record);
+                let status = node_context.locate(&record);
                 let mut members: Vec<_> = status.members.iter().map(|member| member.id).collect();
                 members.sort_by_key(|id| Some(*id) != status.leader);
                 PartLocation::Remote(Box::new(Remote {
@@ -114,19 +114,20 @@ impl CompositeTransaction {
                 PartLocation::Local(Box::new(ContainedSession::new(session)))
             }
         };
-        let left = |deadline: Instant| deadline.saturating_duration_since(Instant::now()).as_millis() as u64;
+        let remaining =
+            |deadline: Instant| deadline.saturating_duration_since(Instant::now()).as_millis() as u64;
         let options = TransactionOptions {
             database: Some(Arc::clone(database)),
             read_only,
             // 0 means no limit.
-            timeout_ms: Some(self.deadline.map_or(0, |deadline| left(deadline).max(1))),
+            timeout_ms: Some(self.deadline.map_or(0, |deadline| remaining(deadline).max(1))),
             ..self.options.clone()
         };
         let counters = Arc::clone(&self.counters);
         Part::open(memory, location, options, earlier, counters)
     }
 
-    fn ask(&self, query: GraphQuery) -> Result<Box<dyn GraphRows>, ExecError> {
+    fn submit(&self, query: GraphQuery) -> Result<Box<dyn GraphRows>, ExecError> {
         let graph = graphs::find(&self.client.node_context, &self.name, &query)?;
         let is_large = query.copied_bytes > GRAPH_IMPORT_BYTES_FREE;
         let reserved = is_large.then(|| self.client.memory.reserve(query.copied_bytes)).transpose()?;
@@ -140,20 +141,22 @@ impl CompositeTransaction {
             }
         }
         match writing {
-            Some(writer) if writer.database == graph.database => return Ok(writer.part.ask(request)),
-            Some(writer) if query.writes => return Err(ExecError::second_write(&graph.name, &writer.graph)),
+            Some(writer) if writer.database == graph.database => return Ok(writer.part.submit(request)),
+            Some(writer) if query.writes => {
+                return Err(ExecError::multi_graph_write(&graph.name, &writer.graph));
+            }
             _ => {}
         }
         if !query.writes {
             let open = || self.open(&graph.database, true, None);
-            return Ok(reading.entry(Arc::clone(&graph.database)).or_insert_with(open).ask(request));
+            return Ok(reading.entry(Arc::clone(&graph.database)).or_insert_with(open).submit(request));
         }
         let earlier = reading.remove(&graph.database);
-        if earlier.as_ref().is_some_and(Part::has_read_too_much) {
-            return Err(ExecError::too_much_read(&graph.name));
+        if earlier.as_ref().is_some_and(Part::exceeds_replay_limit) {
+            return Err(ExecError::replay_too_large(&graph.name));
         }
         let mut part = self.open(&graph.database, false, earlier);
-        let rows = part.ask(request);
+        let rows = part.submit(request);
         *writing = Some(Writing { database: graph.database, graph: graph.name, part });
         Ok(rows)
     }
@@ -173,10 +176,10 @@ impl CompositeTransaction {
 
 impl Constituents for CompositeTransaction {
     fn list(&self, security: &SecurityContext) -> Vec<(Arc<str>, Arc<Map>)> {
-        graphs::listed(&self.client.node_context, &self.name, security)
+        graphs::list(&self.client.node_context, &self.name, security)
     }
 
     fn run(&self, query: GraphQuery, wait_limits: &WaitLimits) -> Result<Box<dyn GraphRows>, ExecError> {
-        if wait_limits.may_wait { self.ask(query) } else { Err(ExecError::budget_spent()) }
+        if wait_limits.may_wait { self.submit(query) } else { Err(ExecError::budget_exceeded()) }
     }
 }

@@ -26,7 +26,7 @@ impl KeySet {
     pub fn parse(text: &[u8]) -> Result<Self, String> {
         let document: Document = serde_json::from_slice(text)
             .map_err(|error| format!("expected a JSON Web Key Set such as {{\"keys\": [...]}}: {error}"))?;
-        let keys: Vec<_> = document.keys.into_iter().filter_map(usable).collect();
+        let keys: Vec<_> = document.keys.into_iter().filter_map(parse_key).collect();
         if keys.is_empty() {
             return Err("it has no public key that can verify a signature".into());
         }
@@ -40,14 +40,14 @@ impl KeySet {
     /// Returns the key for a token. The key id may be omitted if only one key matches.
     pub fn find(&self, header: &Header) -> Option<&PublicKey> {
         let is_named = |key: &&PublicKey| header.kid.is_none() || key.id == header.kid;
-        let mut fitting = self.0.iter().filter(|key| key.algorithms.contains(&header.alg)).filter(is_named);
-        let first = fitting.next()?;
-        (header.kid.is_some() || fitting.next().is_none()).then_some(first)
+        let mut matching = self.0.iter().filter(|key| key.algorithms.contains(&header.alg)).filter(is_named);
+        let first = matching.next()?;
+        (header.kid.is_some() || matching.next().is_none()).then_some(first)
     }
 }
 
 /// Returns the key if it is a public signature key.
-fn usable(value: serde_json::Value) -> Option<PublicKey> {
+fn parse_key(value: serde_json::Value) -> Option<PublicKey> {
     let jwk: Jwk = serde_json::from_value(value).ok()?;
     if jwk.common.public_key_use == Some(PublicKeyUse::Encryption) {
         return None;
@@ -62,8 +62,8 @@ fn usable(value: serde_json::Value) -> Option<PublicKey> {
         // This includes symmetric keys, which would let any verifier forge tokens.
         _ => return None,
     };
-    if let Some(only) = jwk.common.key_algorithm {
-        algorithms.retain(|algorithm| KeyAlgorithm::from(*algorithm) == only);
+    if let Some(declared) = jwk.common.key_algorithm {
+        algorithms.retain(|algorithm| KeyAlgorithm::from(*algorithm) == declared);
     }
     let public = DecodingKey::from_jwk(&jwk).ok()?;
     (!algorithms.is_empty()).then_some(PublicKey { id: jwk.common.key_id, algorithms, public })
@@ -93,7 +93,7 @@ mod tests {
             {"kty": "EC", "crv": "P-256", "kid": "curve", "x": "AQAB", "y": "AQAB"},
             {"kty": "EC", "crv": "secp256k1", "kid": "odd", "x": "AQAB", "y": "AQAB"},
             {"kty": "oct", "kid": "secret", "k": "AQAB"},
-            {"kty": "of the future", "kid": "future"},
+            {"kty": "unknown", "kid": "future"},
             7,
         ]});
         let keys = KeySet::parse(keys.to_string().as_bytes()).expect("some keys can be used");

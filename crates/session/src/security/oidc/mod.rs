@@ -36,16 +36,16 @@ pub struct VerifiedToken {
 }
 
 #[derive(Debug)]
-pub struct Rejected {
+pub struct TokenError {
     /// The client-facing failure, which omits the reason.
     pub failure: Failure,
     /// The detailed reason, for the audit log.
     pub reason: String,
 }
 
-impl Rejected {
+impl TokenError {
     fn new(reason: impl ToString) -> Self {
-        Self { failure: failures::wrong_token(), reason: reason.to_string() }
+        Self { failure: failures::invalid_token(), reason: reason.to_string() }
     }
 }
 
@@ -84,33 +84,34 @@ impl TokenVerifier {
     }
 
     /// Refreshes the provider's keys periodically.
-    pub async fn follow(self: Arc<Self>) {
-        self.keys.follow().await;
+    pub async fn watch(self: Arc<Self>) {
+        self.keys.watch().await;
     }
 
     /// Checks a token.
     ///
     /// # Errors
     /// The token is rejected.
-    pub async fn check(&self, token: &str) -> Result<VerifiedToken, Rejected> {
+    pub async fn check(&self, token: &str) -> Result<VerifiedToken, TokenError> {
         if token.len() > TOKEN_BYTES_MAX {
-            return Err(Rejected::new(format!("the token has more than {TOKEN_BYTES_MAX} bytes")));
+            return Err(TokenError::new(format!("the token has more than {TOKEN_BYTES_MAX} bytes")));
         }
-        let header = decode_header(token).map_err(|error| Rejected::new(describe_error(&error)))?;
+        let header = decode_header(token).map_err(|error| TokenError::new(describe_error(&error)))?;
         let keys = self.keys.keys_for(&header).await;
         if keys.is_empty() {
             let reason = "the keys of the identity provider could not be read yet".to_owned();
-            return Err(Rejected { failure: failures::no_token_keys(), reason });
+            return Err(TokenError { failure: failures::no_token_keys(), reason });
         }
         let Some(key) = keys.find(&header) else {
-            return Err(Rejected::new("the identity provider has no such key for the token's algorithm"));
+            return Err(TokenError::new("the identity provider has no such key for the token's algorithm"));
         };
         let validation = Validation { algorithms: vec![header.alg], ..self.validation.clone() };
-        let claims = decode::<Map<String, Value>>(token, &key.public, &validation).map_err(rejected)?.claims;
-        self.proven(&claims).map_err(Rejected::new)
+        let claims =
+            decode::<Map<String, Value>>(token, &key.public, &validation).map_err(to_rejection)?.claims;
+        self.extract_claims(&claims).map_err(TokenError::new)
     }
 
-    fn proven(&self, claims: &Map<String, Value>) -> Result<VerifiedToken, String> {
+    fn extract_claims(&self, claims: &Map<String, Value>) -> Result<VerifiedToken, String> {
         // `jsonwebtoken` also accepts a list that contains the issuer.
         if !claims.get("iss").is_some_and(Value::is_string) {
             return Err("the token's claim `iss` is not a string".into());
@@ -137,10 +138,10 @@ impl TokenVerifier {
 }
 
 /// Converts a `jsonwebtoken` error. That library verifies the signature first.
-fn rejected(error: Error) -> Rejected {
-    let rejected = Rejected::new(describe_error(&error));
+fn to_rejection(error: Error) -> TokenError {
+    let rejected = TokenError::new(describe_error(&error));
     match error.kind() {
-        ErrorKind::ExpiredSignature => Rejected { failure: failures::token_expired(), ..rejected },
+        ErrorKind::ExpiredSignature => TokenError { failure: failures::token_expired(), ..rejected },
         _ => rejected,
     }
 }

@@ -37,7 +37,7 @@ impl Origin {
     }
 
     /// The minimum time between refreshes.
-    fn pause(&self) -> Duration {
+    fn cooldown(&self) -> Duration {
         match self {
             Self::File(_) => Duration::from_secs(1),
             Self::Web { .. } => Duration::from_secs(5),
@@ -66,7 +66,7 @@ fn fetch(url: &str, agent: &Agent) -> Result<Vec<u8>, ureq::Error> {
 
 /// The result of the last refresh.
 #[derive(Default)]
-struct Reading {
+struct LastRefresh {
     ended: Option<Instant>,
     /// Why it failed. Empty if it did not.
     error: String,
@@ -78,7 +78,7 @@ pub struct KeySource {
     name: String,
     origin: Arc<Origin>,
     keys: ArcSwap<KeySet>,
-    last: Mutex<Reading>,
+    last: Mutex<LastRefresh>,
 }
 
 impl KeySource {
@@ -104,23 +104,23 @@ impl KeySource {
     /// Returns the keys, refreshing them first if the token's key is unknown.
     pub async fn keys_for(&self, header: &Header) -> Arc<KeySet> {
         if self.keys.load().find(header).is_none() {
-            self.renew().await;
+            self.refresh().await;
         }
         self.keys.load_full()
     }
 
     /// Refreshes the keys periodically.
-    pub async fn follow(&self) {
+    pub async fn watch(&self) {
         loop {
-            self.renew().await;
+            self.refresh().await;
             tokio::time::sleep(self.origin.interval()).await;
         }
     }
 
     /// Refreshes the keys unless they were just refreshed. On failure, the old keys stay in use.
-    async fn renew(&self) {
+    async fn refresh(&self) {
         let mut last = self.last.lock().await;
-        if last.ended.is_some_and(|ended| ended.elapsed() < self.origin.pause()) {
+        if last.ended.is_some_and(|ended| ended.elapsed() < self.origin.cooldown()) {
             return;
         }
         let origin = Arc::clone(&self.origin);
@@ -139,6 +139,6 @@ impl KeySource {
                 tracing::warn!("{}: could not refresh token signing keys: {error}", self.name);
             }
         }
-        *last = Reading { ended: Some(Instant::now()), error };
+        *last = LastRefresh { ended: Some(Instant::now()), error };
     }
 }

@@ -20,20 +20,20 @@ pub(crate) fn arithmetic(operator: BinaryOperator, a: &Value, b: &Value) -> Resu
             Ok(duration::value(duration::add_durations(a, b)?))
         }
         (B::Sub, Value::Duration(a), Value::Duration(b)) => {
-            Ok(duration::value(duration::add_durations(a, &duration::negated(b)?)?))
+            Ok(duration::value(duration::add_durations(a, &duration::negate_duration(b)?)?))
         }
         (B::Mul, Value::Duration(d), number @ (Value::Integer(_) | Value::Float(_)))
         | (B::Mul, number @ (Value::Integer(_) | Value::Float(_)), Value::Duration(d)) => {
-            duration::scaled(d, number, false)
+            duration::scale(d, number, false)
         }
         (B::Div, Value::Duration(d), number @ (Value::Integer(_) | Value::Float(_))) => {
-            duration::scaled(d, number, true)
+            duration::scale(d, number, true)
         }
         (B::Add, instant, Value::Duration(d)) | (B::Add, Value::Duration(d), instant) => {
             add_duration(instant, d)?.ok_or_else(|| mismatch(operator, a, b))
         }
         (B::Sub, instant, Value::Duration(d)) => {
-            add_duration(instant, &duration::negated(d)?)?.ok_or_else(|| mismatch(operator, a, b))
+            add_duration(instant, &duration::negate_duration(d)?)?.ok_or_else(|| mismatch(operator, a, b))
         }
         _ => Err(mismatch(operator, a, b)),
     }
@@ -56,7 +56,7 @@ fn mismatch(operator: BinaryOperator, a: &Value, b: &Value) -> ExecError {
 
 /// Adds a duration to an instant: first the months (clamping the day), then the days, then the seconds.
 /// Returns None if `instant` is not an instant.
-fn add_duration(instant: &Value, by: &Duration) -> Result<Option<Value>, ExecError> {
+fn add_duration(instant: &Value, duration: &Duration) -> Result<Option<Value>, ExecError> {
     let kind = match instant {
         Value::Date(_) => TemporalKind::Date,
         Value::LocalTime(_) => TemporalKind::LocalTime,
@@ -65,22 +65,24 @@ fn add_duration(instant: &Value, by: &Duration) -> Result<Option<Value>, ExecErr
         Value::DateTime(_) => TemporalKind::DateTime,
         _ => return Ok(None),
     };
-    let Some(parts) = TemporalFields::of(instant) else { return Ok(None) };
+    let Some(parts) = TemporalFields::from_value(instant) else { return Ok(None) };
     let out_of_range = || invalid("the result is outside the years -999999999 to +999999999");
-    let by_ns = i128::from(by.seconds) * i128::from(NS_PER_SECOND) + i128::from(by.nanoseconds);
+    let duration_ns =
+        i128::from(duration.seconds) * i128::from(NS_PER_SECOND) + i128::from(duration.nanoseconds);
     let day_ns = i128::from(NS_PER_DAY);
     let Some(days) = parts.days else {
-        let local = (i128::from(parts.nanoseconds.unwrap_or(0)) + by_ns).rem_euclid(day_ns) as u64;
+        let local = (i128::from(parts.nanoseconds.unwrap_or(0)) + duration_ns).rem_euclid(day_ns) as u64;
         let offset = ZoneName::Offset(parts.zone.as_ref().map_or(0, zone::offset_seconds));
         return assemble(kind, 0, local, &offset).map(Some);
     };
-    let days =
-        add_months(days, by.months).and_then(|days| days.checked_add(by.days)).ok_or_else(out_of_range)?;
+    let days = add_months(days, duration.months)
+        .and_then(|days| days.checked_add(duration.days))
+        .ok_or_else(out_of_range)?;
     let days = checked_days(days)?;
     let nanoseconds = parts.nanoseconds.unwrap_or(0);
     match (kind, &parts.zone) {
         (TemporalKind::Date, _) => {
-            let days = days.checked_add((by_ns / day_ns) as i64).ok_or_else(out_of_range)?;
+            let days = days.checked_add((duration_ns / day_ns) as i64).ok_or_else(out_of_range)?;
             assemble(kind, days, 0, &ZoneName::Offset(0)).map(Some)
         }
         (TemporalKind::DateTime, Some(zone)) => {
@@ -88,15 +90,15 @@ fn add_duration(instant: &Value, by: &Duration) -> Result<Option<Value>, ExecErr
             // are added to the instant.
             let name = zone::name_of(zone);
             let start = LocalInstant::new(&parts, &name)?
-                .add_calendar(by.months, 0, &name)?
-                .add_calendar(0, by.days, &name)?;
-            let total = start.instant_ns + by_ns;
+                .add_calendar(duration.months, 0, &name)?
+                .add_calendar(0, duration.days, &name)?;
+            let total = start.instant_ns + duration_ns;
             let seconds =
                 i64::try_from(total.div_euclid(i128::from(NS_PER_SECOND))).map_err(|_| out_of_range())?;
             at_instant(seconds, total.rem_euclid(i128::from(NS_PER_SECOND)) as u32, &name).map(Some)
         }
         _ => {
-            let total = i128::from(days) * day_ns + i128::from(nanoseconds) + by_ns;
+            let total = i128::from(days) * day_ns + i128::from(nanoseconds) + duration_ns;
             let days = i64::try_from(total.div_euclid(day_ns)).map_err(|_| out_of_range())?;
             assemble(kind, days, total.rem_euclid(day_ns) as u64, &ZoneName::Offset(0)).map(Some)
         }
@@ -116,19 +118,22 @@ pub(super) enum Group {
 /// A value without a date or without a time zone takes it from the other value.
 pub(super) fn between(group: Group, a: &Value, b: &Value) -> Result<Value, ExecError> {
     let parts = |value: &Value| {
-        TemporalFields::of(value).ok_or_else(|| wrong_type("duration.between", "a temporal value", value))
+        TemporalFields::from_value(value)
+            .ok_or_else(|| wrong_type("duration.between", "a temporal value", value))
     };
     let (mut a, mut b) = (parts(a)?, parts(b)?);
-    let dated = a.days.is_some() && b.days.is_some();
+    let has_dates = a.days.is_some() && b.days.is_some();
     let day = a.days.or(b.days).unwrap_or(0);
     a.days = a.days.or(b.days).or(Some(day));
     b.days = b.days.or(Some(day));
     let zone =
         a.zone.clone().or_else(|| b.zone.clone()).map_or(ZoneName::Offset(0), |zone| zone::name_of(&zone));
     let (a, b) = (LocalInstant::new(&a, &zone)?, LocalInstant::new(&b, &zone)?);
-    let months = if dated && matches!(group, Group::All | Group::Months) { whole_months(&a, &b) } else { 0 };
+    let months =
+        if has_dates && matches!(group, Group::All | Group::Months) { whole_months(&a, &b) } else { 0 };
     let moved = a.add_calendar(months, 0, &zone)?;
-    let days = if dated && matches!(group, Group::All | Group::Days) { whole_days(&moved, &b) } else { 0 };
+    let days =
+        if has_dates && matches!(group, Group::All | Group::Days) { whole_days(&moved, &b) } else { 0 };
     let moved = moved.add_calendar(0, days, &zone)?;
     let ns = if matches!(group, Group::All | Group::Seconds) { b.instant_ns - moved.instant_ns } else { 0 };
     let per_second = i128::from(NS_PER_SECOND);
@@ -204,7 +209,7 @@ fn reached_day(a: &LocalInstant, b: &LocalInstant) -> i64 {
 /// Returns the whole months between the two values. A month is complete when its day is reached: from 31
 /// January to 29 February there are 29 days and no month.
 fn whole_months(a: &LocalInstant, b: &LocalInstant) -> i64 {
-    let (start, end) = (civil_of(a.days), civil_of(reached_day(a, b)));
+    let (start, end) = (civil_from_days(a.days), civil_from_days(reached_day(a, b)));
     let months = (end.year - start.year) * 12 + end.month - start.month;
     match months.signum() {
         1 if end.day < start.day => months - 1,

@@ -4,7 +4,7 @@ use samyama_graph::{Map, Value};
 
 use super::civil::*;
 use super::invalid;
-use super::parse::{self, of_civil, of_ordinal};
+use super::parse::{self, from_civil, from_ordinal};
 use super::parts::{TemporalFields, TemporalKind, assemble, at_instant, checked_days, split};
 use super::zone::{self, ZoneName};
 use crate::ExecError;
@@ -37,7 +37,7 @@ pub(super) fn construct(
             map => from_map(kind, &with_defaults(&map), now_ns),
         },
         Some(other) => {
-            let parts = TemporalFields::of(other)
+            let parts = TemporalFields::from_value(other)
                 .ok_or_else(|| wrong_type(kind.name(), "a temporal value, String or Map", other))?;
             convert(kind, &parts, other)
         }
@@ -51,14 +51,13 @@ fn with_defaults(map: &Map) -> Map {
     if ["date", "time", "datetime", "epochSeconds", "epochMillis"].iter().any(|key| map.contains_key(key)) {
         return without_nulls(map);
     }
-    let least = |key: &str| match key {
+    let min = |key: &str| match key {
         _ if DATE_KEYS.contains(&key) => Value::Integer(1),
         _ if TIME_KEYS.contains(&key) => Value::Integer(0),
         _ => Value::Null,
     };
     Map::from_pairs(
-        map.iter()
-            .map(|(key, value)| (key.clone(), if value.is_null() { least(key) } else { value.clone() })),
+        map.iter().map(|(key, value)| (key.clone(), if value.is_null() { min(key) } else { value.clone() })),
     )
 }
 
@@ -66,11 +65,12 @@ fn with_defaults(map: &Map) -> Map {
 /// because they must not be null.
 pub(super) fn without_nulls(map: &Map) -> Map {
     let sources = ["date", "time", "datetime", "epochSeconds", "epochMillis", "timezone"];
-    let given = map.iter().filter(|(key, value)| !value.is_null() || sources.contains(&&***key));
-    Map::from_pairs(given.map(|(key, value)| (key.clone(), value.clone())))
+    let entries = map.iter().filter(|(key, value)| !value.is_null() || sources.contains(&&***key));
+    Map::from_pairs(entries.map(|(key, value)| (key.clone(), value.clone())))
 }
 
-/// Returns the time of a clock as a value of type `kind`. The argument is the time zone, UTC if not given.
+/// Returns the time of a clock as a value of type `kind`. The argument is the time zone, which defaults to
+/// UTC.
 pub(super) fn from_clock(kind: TemporalKind, ns: i128, arguments: &[Value]) -> Result<Value, ExecError> {
     let zone = match arguments.first() {
         Some(name) => zone::parse(string_argument("now", name)?)?,
@@ -79,15 +79,15 @@ pub(super) fn from_clock(kind: TemporalKind, ns: i128, arguments: &[Value]) -> R
     at(kind, ns, &zone)
 }
 
-/// Returns an instant as a value of type `kind`, shown in a time zone.
+/// Converts an instant to a value of type `kind` in the given time zone.
 fn at(kind: TemporalKind, ns: i128, zone: &ZoneName) -> Result<Value, ExecError> {
     let seconds = ns.div_euclid(i128::from(NS_PER_SECOND)) as i64;
     let fraction = ns.rem_euclid(i128::from(NS_PER_SECOND)) as u32;
     if kind == TemporalKind::DateTime {
         return at_instant(seconds, fraction, zone);
     }
-    let shown = zone::at_instant(zone, seconds)?;
-    let offset = zone::offset_seconds(&shown);
+    let resolved = zone::at_instant(zone, seconds)?;
+    let offset = zone::offset_seconds(&resolved);
     let (days, nanoseconds) = split(seconds + i64::from(offset), fraction);
     assemble(kind, days, nanoseconds, &ZoneName::Offset(offset))
 }
@@ -129,8 +129,8 @@ pub(super) fn from_text_in(
         // zone.
         let local = days * 86_400 + (nanoseconds / NS_PER_SECOND) as i64;
         let utc = local - i64::from(offset);
-        let shown = zone::at_instant(&zone, utc)?;
-        if zone::offset_seconds(&shown) != offset {
+        let resolved = zone::at_instant(&zone, utc)?;
+        if zone::offset_seconds(&resolved) != offset {
             return Err(invalid(format!("'{text}': the offset does not match the time zone at that time")));
         }
         return at_instant(utc, (nanoseconds % NS_PER_SECOND) as u32, &zone);
@@ -160,35 +160,35 @@ pub(super) fn check_keys(kind: TemporalKind, map: &Map) -> Result<(), ExecError>
     Ok(())
 }
 
-/// The values from which a map selects: one for the date and one for the time.
+/// The base date and time that a map's components override.
 struct Base {
     date: Option<TemporalFields>,
     time: Option<TemporalFields>,
 }
 
 impl Base {
-    fn of(map: &Map, epoch: Option<TemporalFields>) -> Result<Base, ExecError> {
+    fn from_map(map: &Map, epoch: Option<TemporalFields>) -> Result<Base, ExecError> {
         let part = |key: &str| -> Result<Option<TemporalFields>, ExecError> {
             let Some(value) = map.get(key) else { return Ok(None) };
-            let parts =
-                TemporalFields::of(value).ok_or_else(|| wrong_type(key, "a temporal value", value))?;
-            let is_whole =
+            let parts = TemporalFields::from_value(value)
+                .ok_or_else(|| wrong_type(key, "a temporal value", value))?;
+            let is_complete =
                 (key == "time" || parts.days.is_some()) && (key == "date" || parts.nanoseconds.is_some());
-            if is_whole {
+            if is_complete {
                 Ok(Some(parts))
             } else {
                 Err(wrong_type(key, "a temporal value with the selected components", value))
             }
         };
-        let (whole, date, time) = (part("datetime")?.or(epoch), part("date")?, part("time")?);
-        if whole.is_some() && (date.is_some() || time.is_some()) {
+        let (datetime, date, time) = (part("datetime")?.or(epoch), part("date")?, part("time")?);
+        if datetime.is_some() && (date.is_some() || time.is_some()) {
             return Err(invalid("a whole date and time cannot be selected together with `date` or `time`"));
         }
-        Ok(Base { date: date.or_else(|| whole.clone()), time: time.or(whole) })
+        Ok(Base { date: date.or_else(|| datetime.clone()), time: time.or(datetime) })
     }
 }
 
-/// Returns the instant that `epochSeconds` or `epochMillis` gives, in a time zone.
+/// Returns the instant specified by `epochSeconds` or `epochMillis`, in a time zone.
 fn epoch(map: &Map, zone: &ZoneName) -> Result<Option<TemporalFields>, ExecError> {
     let (seconds, millis) = match (map.get("epochSeconds"), map.get("epochMillis")) {
         (None, None) => return Ok(None),
@@ -201,24 +201,24 @@ fn epoch(map: &Map, zone: &ZoneName) -> Result<Option<TemporalFields>, ExecError
             return Err(invalid("epochMillis cannot be selected together with epochSeconds"));
         }
     };
-    Ok(TemporalFields::of(&at_instant(seconds, millis as u32 * 1_000_000, zone)?))
+    Ok(TemporalFields::from_value(&at_instant(seconds, millis as u32 * 1_000_000, zone)?))
 }
 
 /// Creates a value from the components in a map.
 fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecError> {
-    let wanted =
+    let expected =
         map.get("timezone").map(|name| zone::parse(string_argument("timezone", name)?)).transpose()?;
-    if let (Some(zone), 1) = (&wanted, map.len()) {
+    if let (Some(zone), 1) = (&expected, map.len()) {
         return at(kind, now_ns, zone);
     }
     check_keys(kind, map)?;
-    let epoch = epoch(map, wanted.as_ref().unwrap_or(&ZoneName::Offset(0)))?;
+    let epoch = epoch(map, expected.as_ref().unwrap_or(&ZoneName::Offset(0)))?;
     let epoch_seconds = epoch.as_ref().map(TemporalFields::instant).transpose()?;
-    let Base { date, time } = Base::of(map, epoch)?;
+    let Base { date, time } = Base::from_map(map, epoch)?;
     let today = split((now_ns / i128::from(NS_PER_SECOND)) as i64, 0).0;
     let days = if kind.has_date() { date_of(map, date.as_ref().and_then(|parts| parts.days))? } else { 0 };
     if kind.has_date() && date.is_none() && TIME_KEYS.iter().any(|key| map.contains_key(key)) {
-        check_whole_day(map)?;
+        check_complete_date(map)?;
     }
     let nanoseconds =
         if kind.has_time() { time_of(map, time.as_ref().and_then(|parts| parts.nanoseconds))? } else { 0 };
@@ -229,7 +229,7 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
     let selected_day = date.and_then(|parts| parts.days).unwrap_or(zone_day);
     let selected_ns = time.as_ref().and_then(|parts| parts.nanoseconds).unwrap_or(0);
     let source = time.and_then(|parts| parts.zone);
-    match (kind.has_zone(), source, wanted) {
+    match (kind.has_zone(), source, expected) {
         (false, _, _) => assemble(kind, days, nanoseconds, &ZoneName::Offset(0)),
         (true, None, None) => assemble(kind, zone_day, nanoseconds, &ZoneName::Offset(0)),
         (true, None, Some(zone)) => {
@@ -238,7 +238,7 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
         (true, Some(source), None) if kind == TemporalKind::Time => {
             assemble(kind, zone_day, nanoseconds, &ZoneName::Offset(zone::offset_seconds(&source)))
         }
-        (true, Some(source), wanted) => {
+        (true, Some(source), expected) => {
             let source = zone::name_of(&source);
             let selected =
                 zone::instant_of(&source, checked_days(selected_day)?, (selected_ns / NS_PER_SECOND) as i64)?;
@@ -248,7 +248,7 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
                 checked_days(zone_day)?,
                 (nanoseconds / NS_PER_SECOND) as i64,
             )?;
-            let zone = wanted.unwrap_or(source);
+            let zone = expected.unwrap_or(source);
             let ns = (nanoseconds % NS_PER_SECOND) as u32;
             if kind == TemporalKind::DateTime {
                 return at_instant(instant, ns, &zone);
@@ -263,7 +263,7 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
 }
 
 /// Checks that the map names a complete day. This is required if it also has a time of day.
-fn check_whole_day(map: &Map) -> Result<(), ExecError> {
+fn check_complete_date(map: &Map) -> Result<(), ExecError> {
     let has = |key: &str| map.contains_key(key);
     let missing = if has("week") && !has("dayOfWeek") {
         "dayOfWeek"
@@ -297,27 +297,27 @@ pub(super) fn from_epoch_seconds(seconds: i64, nanoseconds: i64) -> Result<Value
 pub(super) fn date_of(map: &Map, base: Option<i64>) -> Result<i64, ExecError> {
     let get = |key: &str| map.get(key).map(|value| integer_argument(key, value)).transpose();
     let year = get("year")?;
-    let named = |keys: &[&str]| keys.iter().any(|key| map.contains_key(key));
+    let has_any = |keys: &[&str]| keys.iter().any(|key| map.contains_key(key));
     let groups =
         [&["month", "day"][..], &["week", "dayOfWeek"], &["quarter", "dayOfQuarter"], &["ordinalDay"]];
-    if groups.iter().filter(|keys| named(keys)).count() > 1 {
+    if groups.iter().filter(|keys| has_any(keys)).count() > 1 {
         return Err(invalid("cannot mix calendar, week, quarter and ordinal date components"));
     }
-    for [greater, lesser] in [["month", "day"], ["week", "dayOfWeek"], ["quarter", "dayOfQuarter"]] {
-        if base.is_none() && !named(&[greater]) && named(&[lesser]) {
-            return Err(invalid(format!("{lesser} cannot be specified without {greater}")));
+    for [larger, smaller] in [["month", "day"], ["week", "dayOfWeek"], ["quarter", "dayOfQuarter"]] {
+        if base.is_none() && !has_any(&[larger]) && has_any(&[smaller]) {
+            return Err(invalid(format!("{smaller} cannot be specified without {larger}")));
         }
     }
     let start = match (base, year) {
         (Some(days), _) => days,
-        (None, Some(year)) => of_civil(year, 1, 1).ok_or_else(no_such_date)?,
+        (None, Some(year)) => from_civil(year, 1, 1).ok_or_else(no_such_date)?,
         (None, None) => return Err(invalid("a date needs a year")),
     };
     let in_year = match year {
-        Some(year) => in_month(start, year, civil_of(start).month)?,
+        Some(year) => in_month(start, year, civil_from_days(start).month)?,
         None => start,
     };
-    let days = if named(groups[1]) {
+    let days = if has_any(groups[1]) {
         let weekday = get("dayOfWeek")?;
         let Some(week) = get("week")? else {
             let weekday = weekday.unwrap_or(1);
@@ -329,8 +329,8 @@ pub(super) fn date_of(map: &Map, base: Option<i64>) -> Result<i64, ExecError> {
         let weekday = weekday.unwrap_or_else(|| if base.is_some() { day_of_week(start) } else { 1 });
         let fits = (1..=53).contains(&week) && (1..=7).contains(&weekday) && week_year.abs() <= YEAR_MAX;
         fits.then(|| first_week(week_year) + (week - 1) * 7 + weekday - 1)
-    } else if named(groups[2]) {
-        let civil = civil_of(in_year);
+    } else if has_any(groups[2]) {
+        let civil = civil_from_days(in_year);
         let quarter = get("quarter")?.unwrap_or_else(|| quarter_of(civil.month));
         if !(1..=4).contains(&quarter) {
             return Err(no_such_date());
@@ -341,11 +341,11 @@ pub(super) fn date_of(map: &Map, base: Option<i64>) -> Result<i64, ExecError> {
             None => Some(in_month(in_year, civil.year, (quarter - 1) * 3 + (civil.month - 1) % 3 + 1)?),
         }
     } else if let Some(ordinal) = get("ordinalDay")? {
-        of_ordinal(civil_of(in_year).year, ordinal)
+        from_ordinal(civil_from_days(in_year).year, ordinal)
     } else {
-        let month = get("month")?.unwrap_or_else(|| civil_of(in_year).month);
-        let civil = civil_of(in_month(in_year, civil_of(in_year).year, month)?);
-        of_civil(civil.year, civil.month, get("day")?.unwrap_or(civil.day))
+        let month = get("month")?.unwrap_or_else(|| civil_from_days(in_year).month);
+        let civil = civil_from_days(in_month(in_year, civil_from_days(in_year).year, month)?);
+        from_civil(civil.year, civil.month, get("day")?.unwrap_or(civil.day))
     };
     days.ok_or_else(no_such_date)
 }
@@ -357,7 +357,7 @@ fn no_such_date() -> ExecError {
 /// Returns the same day of another month, or the month's last day if it is shorter.
 fn in_month(days: i64, year: i64, month: i64) -> Result<i64, ExecError> {
     let last = if (1..=12).contains(&month) { days_in_month(year, month) } else { 0 };
-    of_civil(year, month, civil_of(days).day.min(last)).ok_or_else(no_such_date)
+    from_civil(year, month, civil_from_days(days).day.min(last)).ok_or_else(no_such_date)
 }
 
 /// Subsecond components and their sizes in nanoseconds.
@@ -367,14 +367,14 @@ pub(super) const FRACTIONS: [(&str, u64); 3] =
 /// Sums a map's subsecond components, if any. Each must be less than the next larger unit given, and the
 /// first less than `whole_ns`.
 pub(super) fn fraction(map: &Map, parts: &[(&str, u64)], whole_ns: u64) -> Result<Option<u64>, ExecError> {
-    let (mut total, mut greater) = (None, whole_ns);
+    let (mut total, mut larger) = (None, whole_ns);
     for (key, factor) in parts {
         let Some(value) = map.get(key) else { continue };
         let part = integer_argument(key, value)?;
-        let fits = u64::try_from(part).ok().filter(|part| *part < greater / factor);
+        let fits = u64::try_from(part).ok().filter(|part| *part < larger / factor);
         let part = fits.ok_or_else(|| invalid(format!("{key} {part} is out of range")))?;
         total = Some(total.unwrap_or(0) + part * factor);
-        greater = *factor;
+        larger = *factor;
     }
     Ok(total)
 }
@@ -397,9 +397,9 @@ pub(super) fn time_of(map: &Map, base: Option<u64>) -> Result<u64, ExecError> {
     if base.is_none() && gap {
         return Err(invalid("a time component cannot be specified without all larger components"));
     }
-    let known = base.unwrap_or(0);
-    let clock = known / NS_PER_SECOND;
+    let base_ns = base.unwrap_or(0);
+    let clock = base_ns / NS_PER_SECOND;
     let (hour, minute) = (hour.unwrap_or(clock / 3600), minute.unwrap_or(clock / 60 % 60));
     let second = hour * 3600 + minute * 60 + second.unwrap_or(clock % 60);
-    Ok(second * NS_PER_SECOND + fraction.unwrap_or(known % NS_PER_SECOND))
+    Ok(second * NS_PER_SECOND + fraction.unwrap_or(base_ns % NS_PER_SECOND))
 }

@@ -16,8 +16,8 @@ pub(crate) fn component(value: &Value, name: &str) -> Option<Result<Value, ExecE
     let (found, example) = if let Value::Duration(duration) = value {
         (duration::component(duration, &lower_case(name)), "days")
     } else {
-        let parts = TemporalFields::of(value)?;
-        (of_instant(&parts, &lower_case(name)), if parts.days.is_some() { "day" } else { "hour" })
+        let parts = TemporalFields::from_value(value)?;
+        (instant_component(&parts, &lower_case(name)), if parts.days.is_some() { "day" } else { "hour" })
     };
     Some(found.unwrap_or_else(|| {
         let message = format!(
@@ -28,16 +28,16 @@ pub(crate) fn component(value: &Value, name: &str) -> Option<Result<Value, ExecE
     }))
 }
 
-fn of_instant(parts: &TemporalFields, name: &[u8]) -> Option<Result<Value, ExecError>> {
-    let found = parts.days.and_then(|days| of_date(days, name));
-    match found.or_else(|| of_time(parts.nanoseconds?, name)) {
+fn instant_component(parts: &TemporalFields, name: &[u8]) -> Option<Result<Value, ExecError>> {
+    let found = parts.days.and_then(|days| date_component(days, name));
+    match found.or_else(|| time_component(parts.nanoseconds?, name)) {
         Some(integer) => Some(Ok(Value::Integer(integer))),
-        None => of_zone(parts.zone.as_ref()?, parts, name).transpose(),
+        None => zone_component(parts.zone.as_ref()?, parts, name).transpose(),
     }
 }
 
-fn of_date(days: i64, name: &[u8]) -> Option<i64> {
-    let civil = civil_of(days);
+fn date_component(days: i64, name: &[u8]) -> Option<i64> {
+    let civil = civil_from_days(days);
     Some(match name {
         b"year" => civil.year,
         b"quarter" => quarter_of(civil.month),
@@ -52,7 +52,7 @@ fn of_date(days: i64, name: &[u8]) -> Option<i64> {
     })
 }
 
-fn of_time(nanoseconds: u64, name: &[u8]) -> Option<i64> {
+fn time_component(nanoseconds: u64, name: &[u8]) -> Option<i64> {
     let (second, ns) = (nanoseconds / NS_PER_SECOND, nanoseconds % NS_PER_SECOND);
     Some(match name {
         b"hour" => second / 3600,
@@ -65,7 +65,7 @@ fn of_time(nanoseconds: u64, name: &[u8]) -> Option<i64> {
     } as i64)
 }
 
-fn of_zone(zone: &Zone, parts: &TemporalFields, name: &[u8]) -> Result<Option<Value>, ExecError> {
+fn zone_component(zone: &Zone, parts: &TemporalFields, name: &[u8]) -> Result<Option<Value>, ExecError> {
     let offset = offset_seconds(zone);
     Ok(Some(match (name, zone) {
         (b"timezone", Zone::Named { name, .. }) => Value::String(name.clone()),

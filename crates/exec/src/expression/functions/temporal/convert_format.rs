@@ -24,25 +24,28 @@ struct Format {
     is_utc: bool,
 }
 
-const fn of(name: &'static str, kind: TemporalKind) -> Format {
+const fn entry(name: &'static str, kind: TemporalKind) -> Format {
     Format { name, kind, has_zone_name: false, is_utc: false }
 }
 
 static FORMATS: [Format; 8] = [
-    of("iso_local_date", TemporalKind::Date),
-    of("iso_local_time", TemporalKind::LocalTime),
-    of("iso_offset_time", TemporalKind::Time),
-    of("iso_local_date_time", TemporalKind::LocalDateTime),
-    of("iso_offset_date_time", TemporalKind::DateTime),
-    Format { has_zone_name: true, ..of("iso_zoned_date_time", TemporalKind::DateTime) },
-    Format { is_utc: true, ..of("iso_instant", TemporalKind::DateTime) },
-    of("yyyy-MM-dd", TemporalKind::Date),
+    entry("iso_local_date", TemporalKind::Date),
+    entry("iso_local_time", TemporalKind::LocalTime),
+    entry("iso_offset_time", TemporalKind::Time),
+    entry("iso_local_date_time", TemporalKind::LocalDateTime),
+    entry("iso_offset_date_time", TemporalKind::DateTime),
+    Format { has_zone_name: true, ..entry("iso_zoned_date_time", TemporalKind::DateTime) },
+    Format { is_utc: true, ..entry("iso_instant", TemporalKind::DateTime) },
+    entry("yyyy-MM-dd", TemporalKind::Date),
 ];
 
 fn find(name: &str) -> Result<&'static Format, ExecError> {
     FORMATS.iter().find(|format| format.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
-        let known: Vec<_> = FORMATS.iter().map(|format| format.name).collect();
-        invalid(format!("the format `{name}` is not supported; supported formats are {}", known.join(", ")))
+        let supported: Vec<_> = FORMATS.iter().map(|format| format.name).collect();
+        invalid(format!(
+            "the format `{name}` is not supported; supported formats are {}",
+            supported.join(", ")
+        ))
     })
 }
 
@@ -57,13 +60,13 @@ pub(super) fn convert_format(
     if text.is_empty() {
         return Ok(None);
     }
-    let wrong = || invalid(format!("'{text}' cannot be parsed as `{}`", from.name));
+    let error = || invalid(format!("'{text}' cannot be parsed as `{}`", from.name));
     let clock = text.split_once('T').map_or(if from.kind.has_date() { "" } else { text }, |(_, clock)| clock);
     if from.kind.has_time() == clock.is_empty() || from.kind.has_zone() != clock.contains(['Z', '+', '-']) {
-        return Err(wrong());
+        return Err(error());
     }
     let value = construct(from.kind, &[Value::from(text.to_owned())], context)?;
-    let parts = TemporalFields::of(&value).ok_or_else(wrong)?;
+    let parts = TemporalFields::from_value(&value).ok_or_else(error)?;
     format_fields(&parts, to).map(Some).ok_or_else(|| {
         invalid(format!("'{text}', parsed as `{}`, lacks fields that `{}` requires", from.name, to.name))
     })

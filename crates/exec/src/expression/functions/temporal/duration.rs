@@ -34,7 +34,7 @@ pub(super) enum Amount {
 }
 
 impl Amount {
-    fn of(value: &Value) -> Result<Amount, ExecError> {
+    fn from_value(value: &Value) -> Result<Amount, ExecError> {
         match value {
             Value::Integer(i) => Ok(Amount::Whole(i128::from(*i))),
             Value::Float(f) => Ok(Amount::Real(*f)),
@@ -102,7 +102,7 @@ impl Amounts {
     }
 
     /// Applies `change` to each part.
-    pub(super) fn each(self, change: impl Fn(Amount) -> Amount) -> Amounts {
+    pub(super) fn map(self, change: impl Fn(Amount) -> Amount) -> Amounts {
         Amounts {
             months: change(self.months),
             days: change(self.days),
@@ -172,7 +172,7 @@ pub(super) fn from_map(map: &Map) -> Result<Value, ExecError> {
     }
     let mut amounts = Amounts::default();
     for (unit, amount) in with_canonical_keys(map, &[&UNITS])?.iter() {
-        if !amounts.add(unit, Amount::of(amount)?) {
+        if !amounts.add(unit, Amount::from_value(amount)?) {
             return Err(invalid(format!("`{unit}` is not a component of a duration")));
         }
     }
@@ -191,12 +191,12 @@ pub(crate) fn add_durations(a: &Duration, b: &Duration) -> Result<Duration, Exec
     )
 }
 
-pub(super) fn negated(duration: &Duration) -> Result<Duration, ExecError> {
+pub(super) fn negate_duration(duration: &Duration) -> Result<Duration, ExecError> {
     checked(-i128::from(duration.months), -i128::from(duration.days), -total_nanoseconds(duration))
 }
 
 /// Multiplies or divides each part. Fractions are converted to smaller units. A division always uses floats.
-pub(super) fn scaled(duration: &Duration, by: &Value, is_division: bool) -> Result<Value, ExecError> {
+pub(super) fn scale(duration: &Duration, operand: &Value, is_division: bool) -> Result<Value, ExecError> {
     let whole = |part: i64| Amount::Whole(i128::from(part));
     let parts = Amounts {
         months: whole(duration.months),
@@ -204,12 +204,14 @@ pub(super) fn scaled(duration: &Duration, by: &Value, is_division: bool) -> Resu
         seconds: whole(duration.seconds),
         nanoseconds: whole(i64::from(duration.nanoseconds)),
     };
-    let scaled = match (by, is_division) {
+    let scaled = match (operand, is_division) {
         (Value::Integer(0), true) => return Err(ExecError::division_by_zero()),
-        (Value::Integer(factor), false) => parts.each(|part| part.times(*factor)),
-        (by, is_division) => {
-            let by = Amount::of(by)?.real();
-            parts.each(|part| Amount::Real(if is_division { part.real() / by } else { part.real() * by }))
+        (Value::Integer(factor), false) => parts.map(|part| part.times(*factor)),
+        (operand, is_division) => {
+            let operand = Amount::from_value(operand)?.real();
+            parts.map(|part| {
+                Amount::Real(if is_division { part.real() / operand } else { part.real() * operand })
+            })
         }
     };
     scaled.duration().map(value)

@@ -6,7 +6,7 @@
 
 use samyama_graph::{Duration, Value};
 
-use super::pattern::{PatternToken, pieces};
+use super::pattern::{PatternToken, tokenize};
 use super::{duration, mismatch};
 use crate::ExecError;
 
@@ -33,9 +33,9 @@ fn unit_of(letter: char) -> Option<usize> {
 }
 
 pub(super) fn format(duration: &Duration, pattern: &str) -> Result<String, ExecError> {
-    let tokens = pieces(pattern, LETTERS)?;
+    let tokens = tokenize(pattern, LETTERS)?;
     let total_ns = i128::from(duration.seconds) * SECOND_NS + i128::from(duration.nanoseconds);
-    let (mut left, mut amounts) =
+    let (mut remaining, mut amounts) =
         ([duration.months.into(), duration.days.into(), total_ns], [0; UNITS.len()]);
     for (at, (letters, group, size)) in UNITS.into_iter().enumerate() {
         if tokens
@@ -44,8 +44,8 @@ pub(super) fn format(duration: &Duration, pattern: &str) -> Result<String, ExecE
         {
             // The fraction is never negative: -1.5 seconds is -2 + 0.5.
             let fraction = if size >= SECOND_NS { i128::from(duration.nanoseconds) } else { 0 };
-            amounts[at] = (left[group] - fraction) / size;
-            left[group] -= amounts[at] * size;
+            amounts[at] = (remaining[group] - fraction) / size;
+            remaining[group] -= amounts[at] * size;
         }
     }
     let write = |token| match token {
@@ -59,7 +59,7 @@ pub(super) fn format(duration: &Duration, pattern: &str) -> Result<String, ExecE
 }
 
 pub(super) fn parse(text: &str, pattern: &str) -> Result<Value, ExecError> {
-    let read = read(text, &pieces(pattern, LETTERS)?).filter(Duration::has_length);
+    let read = read(text, &tokenize(pattern, LETTERS)?).filter(Duration::has_length);
     read.map(duration::value).ok_or_else(|| mismatch(text, pattern, "Duration"))
 }
 

@@ -29,12 +29,12 @@ static BY_DATE: LazyLock<Regex> = LazyLock::new(|| {
 const UNITS: [&str; 7] = ["years", "months", "weeks", "days", "hours", "minutes", "seconds"];
 
 pub(super) fn parse(text: &str) -> Result<Value, ExecError> {
-    let wrong = || parse_error(text, "Duration", "P1Y2M3DT4H5M6.7S");
+    let invalid = || parse_error(text, "Duration", "P1Y2M3DT4H5M6.7S");
     let (sign, amounts) = match BY_UNITS.captures(text) {
-        Some(found) => (found.get(1), by_units_amounts(text, &found).ok_or_else(wrong)?),
+        Some(found) => (found.get(1), parse_units(text, &found).ok_or_else(invalid)?),
         None => {
-            let found = BY_DATE.captures(text).ok_or_else(wrong)?;
-            (found.get(1), by_date_amounts(&found)?)
+            let found = BY_DATE.captures(text).ok_or_else(invalid)?;
+            (found.get(1), parse_date_form(&found)?)
         }
     };
     let factor = if sign.is_some_and(|sign| sign.as_str() == "-") { -1 } else { 1 };
@@ -42,12 +42,12 @@ pub(super) fn parse(text: &str) -> Result<Value, ExecError> {
         Amount::Whole(whole) => Amount::Whole(whole * factor),
         Amount::Real(real) => Amount::Real(real * factor as f64),
     };
-    amounts.each(negated).duration().map(value)
+    amounts.map(negated).duration().map(value)
 }
 
 /// Returns the amounts. Returns None if there is no part, if nothing follows the `T`, or if a part other than
 /// the last has a fraction.
-fn by_units_amounts(text: &str, found: &Captures<'_>) -> Option<Amounts> {
+fn parse_units(text: &str, found: &Captures<'_>) -> Option<Amounts> {
     let parts: Vec<_> =
         UNITS.iter().enumerate().filter_map(|(i, unit)| Some((unit, found.get(i + 2)?.as_str()))).collect();
     let (_, whole) = parts.split_last()?;
@@ -59,7 +59,7 @@ fn by_units_amounts(text: &str, found: &Captures<'_>) -> Option<Amounts> {
     Some(amounts)
 }
 
-fn by_date_amounts(found: &Captures<'_>) -> Result<Amounts, ExecError> {
+fn parse_date_form(found: &Captures<'_>) -> Result<Amounts, ExecError> {
     let mut amounts = Amounts::default();
     // The extended and the basic form of the date have different groups in the expression.
     let groups = [(2, 5, "years", 9999.0), (3, 6, "months", 12.0), (4, 7, "days", 31.0)];

@@ -2,7 +2,7 @@
 
 use samyama_graph::{Duration, Value, Zone};
 
-use super::civil::{NS_PER_SECOND, civil_of};
+use super::civil::{NS_PER_SECOND, civil_from_days};
 use super::parts::TemporalFields;
 use super::zone::{offset_seconds, offset_text};
 
@@ -11,7 +11,7 @@ pub(crate) fn format(value: &Value) -> String {
     if let Value::Duration(duration) = value {
         return duration_text(duration);
     }
-    let Some(parts) = TemporalFields::of(value) else { return String::new() };
+    let Some(parts) = TemporalFields::from_value(value) else { return String::new() };
     let mut text = String::new();
     if let Some(days) = parts.days {
         text.push_str(&date_text(days));
@@ -32,7 +32,7 @@ pub(crate) fn format(value: &Value) -> String {
 }
 
 pub(super) fn date_text(days: i64) -> String {
-    let civil = civil_of(days);
+    let civil = civil_from_days(days);
     let year = match civil.year {
         year @ 0..=9999 => format!("{year:04}"),
         year @ 10_000.. => format!("+{year}"),

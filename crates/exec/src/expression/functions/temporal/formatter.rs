@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 use samyama_graph::{Value, Zone};
 
 use super::civil::{
-    Civil, NS_PER_SECOND, YEAR_MAX, civil_of, day_of_week, days_in_month, days_in_year, days_of, quarter_of,
+    Civil, NS_PER_SECOND, YEAR_MAX, civil_from_days, day_of_week, days_from_civil, days_in_month,
+    days_in_year, quarter_of,
 };
 use super::parts::{TemporalFields, TemporalKind, assemble};
-use super::pattern::{DAYS, MONTHS, PatternToken, date_field, offset, pieces, short, time_field};
+use super::pattern::{DAYS, MONTHS, PatternToken, date_field, offset, short, time_field, tokenize};
 use super::zone::{self, ZoneName, offset_seconds, offset_text, parse_offset};
 use super::{invalid, mismatch};
 use crate::ExecError;
@@ -19,7 +20,7 @@ const LETTERS: &str = "yuQqMLdDEaHhkKmsSnNAVXxZ";
 
 /// Tokenizes a pattern, rejecting unsupported letter counts.
 fn tokens(pattern: &str) -> Result<Vec<PatternToken>, ExecError> {
-    let tokens = pieces(pattern, LETTERS)?;
+    let tokens = tokenize(pattern, LETTERS)?;
     for token in &tokens {
         let PatternToken::Field(letter, count) = *token else { continue };
         let is_supported = match letter {
@@ -43,7 +44,7 @@ fn tokens(pattern: &str) -> Result<Vec<PatternToken>, ExecError> {
 
 /// Writes a date, a time, or both.
 pub(super) fn format(value: &Value, pattern: &str) -> Result<String, ExecError> {
-    let fields = TemporalFields::of(value).unwrap_or_default();
+    let fields = TemporalFields::from_value(value).unwrap_or_default();
     let write = |token| match token {
         PatternToken::Text(text) => Ok(text),
         PatternToken::Field(letter, count) => field(&fields, letter, count).ok_or_else(|| {
@@ -56,7 +57,7 @@ pub(super) fn format(value: &Value, pattern: &str) -> Result<String, ExecError> 
 fn field(fields: &TemporalFields, letter: char, count: usize) -> Option<String> {
     Some(match letter {
         'y' | 'u' => {
-            let year = civil_of(fields.days?).year;
+            let year = civil_from_days(fields.days?).year;
             let year = if letter == 'y' && year < 1 { 1 - year } else { year };
             match (count, year.abs()) {
                 (2, digits) => format!("{:02}", digits % 100),
@@ -65,7 +66,7 @@ fn field(fields: &TemporalFields, letter: char, count: usize) -> Option<String> 
                 (_, digits) => format!("{digits:0count$}"),
             }
         }
-        'Q' | 'q' => format!("{:0count$}", quarter_of(civil_of(fields.days?).month)),
+        'Q' | 'q' => format!("{:0count$}", quarter_of(civil_from_days(fields.days?).month)),
         'M' | 'L' | 'd' | 'D' | 'E' => date_field(letter, count, fields.days?),
         'n' => format!("{:0count$}", fields.nanoseconds? % NS_PER_SECOND),
         'N' => format!("{:0count$}", fields.nanoseconds?),
@@ -96,18 +97,18 @@ pub(super) fn parse(
     pattern: &str,
     context: &Context<'_>,
 ) -> Result<Value, ExecError> {
-    let wrong = || mismatch(text, pattern, kind.name());
-    let read = ReadFields::of(text, &tokens(pattern)?).ok_or_else(wrong)?;
+    let invalid = || mismatch(text, pattern, kind.name());
+    let read = ReadFields::parse(text, &tokens(pattern)?).ok_or_else(invalid)?;
     let today = (context.clock_and_seed.statement_ns / 1_000_000_000 / 86_400) as i64;
-    let (days, nanoseconds) = (read.days().ok_or_else(wrong)?, read.nanoseconds().ok_or_else(wrong)?);
-    let days = days.or((!kind.has_date()).then_some(today)).ok_or_else(wrong)?;
-    let nanoseconds = nanoseconds.or(kind.has_date().then_some(0)).ok_or_else(wrong)?;
+    let (days, nanoseconds) = (read.days().ok_or_else(invalid)?, read.nanoseconds().ok_or_else(invalid)?);
+    let days = days.or((!kind.has_date()).then_some(today)).ok_or_else(invalid)?;
+    let nanoseconds = nanoseconds.or(kind.has_date().then_some(0)).ok_or_else(invalid)?;
     let offset = read.numbers.get(&'X').map(|seconds| ZoneName::Offset(*seconds as i32));
     match (offset, read.zone) {
         // The offset identifies the instant, even during a DST overlap.
         (Some(offset), Some(zone)) if kind == TemporalKind::DateTime => {
             let at_offset =
-                TemporalFields::of(&assemble(kind, days, nanoseconds, &offset)?).unwrap_or_default();
+                TemporalFields::from_value(&assemble(kind, days, nanoseconds, &offset)?).unwrap_or_default();
             super::parts::at_instant(at_offset.instant()?, (nanoseconds % NS_PER_SECOND) as u32, &zone)
         }
         (offset, zone) => assemble(kind, days, nanoseconds, &offset.or(zone).unwrap_or(ZoneName::Offset(0))),
@@ -127,19 +128,18 @@ fn digits(token: &PatternToken) -> Option<(usize, usize)> {
 }
 
 impl ReadFields {
-    fn of(mut text: &str, tokens: &[PatternToken]) -> Option<Self> {
+    fn parse(mut text: &str, tokens: &[PatternToken]) -> Option<Self> {
         let mut read = Self::default();
         for (at, token) in tokens.iter().enumerate() {
             text = match (token, digits(token)) {
                 (PatternToken::Text(fixed), _) => text.strip_prefix(fixed.as_str())?,
                 (&PatternToken::Field(letter, count), None) => read.take_word(letter, count, text)?,
-                (&PatternToken::Field(letter, count), Some((least, max_count))) => {
+                (&PatternToken::Field(letter, count), Some((min, max_count))) => {
                     // Reserve digits for adjacent numeric fields.
-                    let reserved: usize =
-                        tokens[at + 1..].iter().map_while(digits).map(|(least, _)| least).sum();
+                    let reserved: usize = tokens[at + 1..].iter().map_while(digits).map(|(min, _)| min).sum();
                     let available =
                         text.bytes().take(max_count + reserved).take_while(u8::is_ascii_digit).count();
-                    let length = available.checked_sub(reserved).filter(|length| *length >= least)?;
+                    let length = available.checked_sub(reserved).filter(|length| *length >= min)?;
                     read.set_number(letter, count, text[..length].parse().ok()?)?;
                     &text[length..]
                 }
@@ -181,8 +181,8 @@ impl ReadFields {
             'E' => ('E', DAYS.iter().map(|name| short(name, count)).collect()),
             'a' => ('a', vec!["AM", "PM"]),
             'V' => {
-                let is_of_zone = |c: char| c.is_ascii_alphanumeric() || "/_+-:".contains(c);
-                let (name, rest) = text.split_at(text.find(|c| !is_of_zone(c)).unwrap_or(text.len()));
+                let is_zone_char = |c: char| c.is_ascii_alphanumeric() || "/_+-:".contains(c);
+                let (name, rest) = text.split_at(text.find(|c| !is_zone_char(c)).unwrap_or(text.len()));
                 self.zone = Some(zone::parse(name).ok()?);
                 return Some(rest);
             }
@@ -215,36 +215,37 @@ impl ReadFields {
     fn days(&self) -> Option<Option<i64>> {
         let days = match (self.get('u'), self.get('M'), self.get('d'), self.get('D')) {
             (Some(year), _, _, Some(day)) => {
-                let first = days_of(Civil { year, month: 1, day: 1 });
+                let first = days_from_civil(Civil { year, month: 1, day: 1 });
                 let days = (1..=days_in_year(year)).contains(&day).then(|| first + day - 1)?;
-                self.get('d').is_none_or(|day| day == civil_of(days).day).then_some(days)?
+                self.get('d').is_none_or(|day| day == civil_from_days(days).day).then_some(days)?
             }
             // As in Java, the 30th of February is the last day of that month.
             (Some(year), Some(month), Some(day), None) => {
-                days_of(Civil { year, month, day: day.min(days_in_month(year, month)) })
+                days_from_civil(Civil { year, month, day: day.min(days_in_month(year, month)) })
             }
             _ => return Some(None),
         };
-        let month = civil_of(days).month;
+        let month = civil_from_days(days).month;
         let implied = [('M', month), ('Q', quarter_of(month)), ('E', day_of_week(days))];
         implied
             .iter()
-            .all(|(letter, own)| self.get(*letter).is_none_or(|read| read == *own))
+            .all(|(letter, expected)| self.get(*letter).is_none_or(|read| read == *expected))
             .then_some(Some(days))
     }
 
     /// Returns the time of day, if the text has one. The outer None means that it is incomplete or contradicts itself.
     fn nanoseconds(&self) -> Option<Option<u64>> {
-        let of_half_day = self.get('K').zip(self.get('a')).map(|(hour, half)| hour + 12 * (half - 1));
+        let half_day_hour = self.get('K').zip(self.get('a')).map(|(hour, half)| hour + 12 * (half - 1));
         let has_any = |letters: &str| letters.chars().any(|letter| self.get(letter).is_some());
-        let Some(hour) = self.get('H').or(of_half_day) else {
+        let Some(hour) = self.get('H').or(half_day_hour) else {
             return (!has_any("Kamsn")).then(|| self.get('N').map(i64::cast_unsigned));
         };
         let [minute, second, fraction] = ['m', 's', 'n'].map(|letter| self.get(letter).unwrap_or(0));
         let nanoseconds = ((hour * 60 + minute) * 60 + second) * 1_000_000_000 + fraction;
         let implied = [('K', hour % 12), ('a', hour / 12 + 1), ('N', nanoseconds)];
-        let agrees = implied.iter().all(|(letter, own)| self.get(*letter).is_none_or(|read| read == *own));
+        let is_consistent =
+            implied.iter().all(|(letter, expected)| self.get(*letter).is_none_or(|read| read == *expected));
         let has_gap = (!has_any("m") && has_any("sn")) || (!has_any("s") && has_any("n"));
-        (agrees && !has_gap).then_some(Some(nanoseconds.cast_unsigned()))
+        (is_consistent && !has_gap).then_some(Some(nanoseconds.cast_unsigned()))
     }
 }

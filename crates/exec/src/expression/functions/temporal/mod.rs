@@ -74,7 +74,7 @@ pub fn parse_temporal(type_name: &str, text: &str, zone: Option<&str>) -> Result
 }
 
 pub(crate) fn negate(duration: &Duration) -> Result<Value, ExecError> {
-    duration::negated(duration).map(duration::value)
+    duration::negate_duration(duration).map(duration::value)
 }
 
 /// Creates the functions of each instant type (its constructor, its clocks and its truncation), and the
@@ -83,7 +83,7 @@ macro_rules! instants {
     ($($name:literal $kind:expr, $statement:literal, $transaction:literal, $realtime:literal, $truncate:literal;)*) => {
         [$(
             lenient($name, 0..=2, |a, c| match a {
-                [_, _] => by_pattern($name, a, |text, pattern| formatter::parse($kind, text, pattern, c)),
+                [_, _] => parse_with_pattern($name, a, |text, pattern| formatter::parse($kind, text, pattern, c)),
                 _ => build::construct($kind, a, c),
             }),
             strict($statement, 0..=1, |a, c| build::from_clock($kind, c.clock_and_seed.statement_ns, a)),
@@ -124,7 +124,7 @@ macro_rules! instants {
             }),
             strict("format", 1..=2, |a, _| format_function(a)),
             strict("duration", 1..=2, |a, _| match &a[0] {
-                _ if a.len() == 2 => by_pattern("duration", a, duration_pattern::parse),
+                _ if a.len() == 2 => parse_with_pattern("duration", a, duration_pattern::parse),
                 Value::Duration(_) => Ok(a[0].clone()),
                 Value::String(text) => duration_text::parse(text),
                 Value::Map(map) => duration::from_map(map),
@@ -151,7 +151,7 @@ pub(super) static FUNCTIONS: &[Function] = &instants! {
 /// Computes `format(value)` and `format(value, pattern)`.
 fn format_function(arguments: &[Value]) -> Result<Value, ExecError> {
     let pattern = arguments.get(1).map(|pattern| string_argument("format", pattern)).transpose()?;
-    Ok(Value::from(match (&arguments[0], parts::TemporalFields::of(&arguments[0]), pattern) {
+    Ok(Value::from(match (&arguments[0], parts::TemporalFields::from_value(&arguments[0]), pattern) {
         (Value::Duration(duration), _, Some(pattern)) => duration_pattern::format(duration, pattern)?,
         (value, Some(_), Some(pattern)) => formatter::format(value, pattern)?,
         (value @ Value::Duration(_), _, None) | (value, Some(_), None) => format(value),
@@ -160,7 +160,7 @@ fn format_function(arguments: &[Value]) -> Result<Value, ExecError> {
 }
 
 /// Computes a call such as `date(text, pattern)`.
-fn by_pattern(
+fn parse_with_pattern(
     function: &str,
     arguments: &[Value],
     parse: impl FnOnce(&str, &str) -> Result<Value, ExecError>,
@@ -177,14 +177,14 @@ fn mismatch(text: &str, pattern: &str, type_name: &str) -> ExecError {
     ExecError::syntax_error("InvalidArgumentValue", message)
 }
 
-/// Returns the unit, the pattern and the time zone, or their defaults if they are not given.
+/// Returns the unit, pattern and time zone, with defaults applied.
 fn pattern_arguments<'v>(
     function: &str,
     arguments: &'v [Value],
 ) -> Result<(&'v str, &'v str, zone::ZoneName), ExecError> {
     let text = |at: usize, default| {
-        let given = arguments.get(at).map_or(Ok(default), |value| string_argument(function, value))?;
-        Ok::<_, ExecError>(if given.is_empty() { default } else { given })
+        let argument = arguments.get(at).map_or(Ok(default), |value| string_argument(function, value))?;
+        Ok::<_, ExecError>(if argument.is_empty() { default } else { argument })
     };
     Ok((text(1, "ms")?, text(2, pattern::DEFAULT)?, zone::parse(text(3, "Z")?)?))
 }
@@ -196,7 +196,7 @@ fn truncate_function(
 ) -> Result<Value, ExecError> {
     let unit = string_argument("truncate", &arguments[0])?;
     let now = build::construct(TemporalKind::DateTime, &[], context)?;
-    let today = parts::TemporalFields::of(&now).and_then(|parts| parts.days).unwrap_or(0);
+    let today = parts::TemporalFields::from_value(&now).and_then(|parts| parts.days).unwrap_or(0);
     let value = arguments.get(1).unwrap_or(&now);
     let map = match arguments.get(2) {
         None | Some(Value::Null) => None,

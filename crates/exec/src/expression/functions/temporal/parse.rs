@@ -22,14 +22,12 @@ pub(super) struct Parsed {
 /// A year, optionally followed by a day in one of several forms. A year with a sign can have up to nine
 /// digits, so a day after it needs a separator.
 static DATE: LazyLock<Regex> = LazyLock::new(|| {
-    let of_week = "-W(?<w>[0-9]{1,2})(?:-(?<wd>[0-9]))?|W(?<bw>[0-9]{1,2})(?:-?(?<bwd>[0-9]))?";
-    let of_quarter = "-Q(?<q>[0-9])(?:-(?<qd>[0-9]{1,2}))?|Q(?<bq>[0-9])(?<bqd>[0-9]{2})?";
-    let of_month = "-(?<m>[0-9]{1,2})-(?<d>[0-9]{1,2})|-(?<om>[0-9]{2})";
-    let separated = format!("{of_month}|-(?<o>[0-9]{{3}})|{of_week}|{of_quarter}");
-    let together = "(?<bo>[0-9]{3})|(?<bm>[0-9]{2})(?<bd>[0-9]{2})?";
-    pattern(&format!(
-        "(?:(?<y>[0-9]{{4}})(?:{together})?|(?<ys>[-+][0-9]{{1,9}}|[0-9]{{4}})(?:{separated})?)"
-    ))
+    let week_form = "-W(?<w>[0-9]{1,2})(?:-(?<wd>[0-9]))?|W(?<bw>[0-9]{1,2})(?:-?(?<bwd>[0-9]))?";
+    let quarter_form = "-Q(?<q>[0-9])(?:-(?<qd>[0-9]{1,2}))?|Q(?<bq>[0-9])(?<bqd>[0-9]{2})?";
+    let month_form = "-(?<m>[0-9]{1,2})-(?<d>[0-9]{1,2})|-(?<om>[0-9]{2})";
+    let separated = format!("{month_form}|-(?<o>[0-9]{{3}})|{week_form}|{quarter_form}");
+    let compact = "(?<bo>[0-9]{3})|(?<bm>[0-9]{2})(?<bd>[0-9]{2})?";
+    pattern(&format!("(?:(?<y>[0-9]{{4}})(?:{compact})?|(?<ys>[-+][0-9]{{1,9}}|[0-9]{{4}})(?:{separated})?)"))
 });
 
 /// A time of day, optionally followed by an offset, a named zone or both.
@@ -49,7 +47,7 @@ fn number(found: &Captures<'_>, groups: &[&str]) -> Option<i64> {
 /// Parses a string such as `2015-07-21T21:40:32.142+01:00[Europe/London]`, or the part of it that the type
 /// has. The time may be missing after a date.
 pub(super) fn parse(text: &str, kind: TemporalKind) -> Result<Parsed, ExecError> {
-    let wrong = || parse_error(text, kind.name(), kind.example());
+    let error = || parse_error(text, kind.name(), kind.example());
     let (date, clock) = match (kind.has_date(), kind.has_time()) {
         (true, true) => text.split_once(['T', 't']).map_or((text, None), |(date, clock)| (date, Some(clock))),
         (true, false) => (text, None),
@@ -57,15 +55,15 @@ pub(super) fn parse(text: &str, kind: TemporalKind) -> Result<Parsed, ExecError>
     };
     let mut parsed = Parsed::default();
     if kind.has_date() {
-        let found = DATE.captures(date).ok_or_else(wrong)?;
-        parsed.days = Some(checked_days(day_of(&found).ok_or_else(wrong)?)?);
+        let found = DATE.captures(date).ok_or_else(error)?;
+        parsed.days = Some(checked_days(day_of(&found).ok_or_else(error)?)?);
     }
     let Some(clock) = clock else { return Ok(parsed) };
-    let found = CLOCK.captures(clock).ok_or_else(wrong)?;
-    parsed.nanoseconds = Some(nanoseconds_of(&found).ok_or_else(wrong)?);
+    let found = CLOCK.captures(clock).ok_or_else(error)?;
+    parsed.nanoseconds = Some(nanoseconds_of(&found).ok_or_else(error)?);
     let (offset, zone) = (found.name("offset"), found.name("zone"));
     if !kind.has_zone() && (offset.is_some() || zone.is_some()) {
-        return Err(wrong());
+        return Err(error());
     }
     parsed.zone = offset.map(|offset| zone::parse(offset.as_str())).transpose()?;
     if let Some(name) = zone {
@@ -86,15 +84,15 @@ fn day_of(found: &Captures<'_>) -> Option<i64> {
     let part = |groups: &[&str]| number(found, groups);
     let year = part(&["y", "ys"])?;
     if let Some(week) = part(&["w", "bw"]) {
-        return of_week(year, week, part(&["wd", "bwd"]).unwrap_or(1));
+        return from_week(year, week, part(&["wd", "bwd"]).unwrap_or(1));
     }
     if let Some(quarter) = part(&["q", "bq"]) {
-        return of_quarter(year, quarter, part(&["qd", "bqd"]).unwrap_or(1));
+        return from_quarter(year, quarter, part(&["qd", "bqd"]).unwrap_or(1));
     }
     if let Some(ordinal) = part(&["o", "bo"]) {
-        return of_ordinal(year, ordinal);
+        return from_ordinal(year, ordinal);
     }
-    of_civil(year, part(&["m", "om", "bm"]).unwrap_or(1), part(&["d", "bd"]).unwrap_or(1))
+    from_civil(year, part(&["m", "om", "bm"]).unwrap_or(1), part(&["d", "bd"]).unwrap_or(1))
 }
 
 fn nanoseconds_of(found: &Captures<'_>) -> Option<u64> {
@@ -106,21 +104,21 @@ fn nanoseconds_of(found: &Captures<'_>) -> Option<u64> {
     fits.then(|| (hour * 3600 + minute * 60 + second) as u64 * NS_PER_SECOND + fraction)
 }
 
-/// Returns the day with this date, or None if it does not exist. `of_week`, `of_quarter` and `of_ordinal` do
+/// Returns the day with this date, or None if it does not exist. `week_form`, `quarter_form` and `from_ordinal` do
 /// the same for the other forms of a date.
-pub(super) fn of_civil(year: i64, month: i64, day: i64) -> Option<i64> {
+pub(super) fn from_civil(year: i64, month: i64, day: i64) -> Option<i64> {
     let fits = year.abs() <= YEAR_MAX
         && (1..=12).contains(&month)
         && (1..=days_in_month(year, month)).contains(&day);
-    fits.then(|| days_of(Civil { year, month, day }))
+    fits.then(|| days_from_civil(Civil { year, month, day }))
 }
 
-pub(super) fn of_week(year: i64, week: i64, day: i64) -> Option<i64> {
+pub(super) fn from_week(year: i64, week: i64, day: i64) -> Option<i64> {
     let fits = year.abs() <= YEAR_MAX && (1..=weeks_in_year(year)).contains(&week) && (1..=7).contains(&day);
     fits.then(|| first_week(year) + (week - 1) * 7 + day - 1)
 }
 
-pub(super) fn of_quarter(year: i64, quarter: i64, day: i64) -> Option<i64> {
+pub(super) fn from_quarter(year: i64, quarter: i64, day: i64) -> Option<i64> {
     if year.abs() > YEAR_MAX || !(1..=4).contains(&quarter) {
         return None;
     }
@@ -129,7 +127,7 @@ pub(super) fn of_quarter(year: i64, quarter: i64, day: i64) -> Option<i64> {
     (1..=next - first).contains(&day).then(|| first + day - 1)
 }
 
-pub(super) fn of_ordinal(year: i64, day: i64) -> Option<i64> {
+pub(super) fn from_ordinal(year: i64, day: i64) -> Option<i64> {
     let fits = year.abs() <= YEAR_MAX && (1..=days_in_year(year)).contains(&day);
-    fits.then(|| days_of(Civil { year, month: 1, day: 1 }) + day - 1)
+    fits.then(|| days_from_civil(Civil { year, month: 1, day: 1 }) + day - 1)
 }

@@ -65,7 +65,7 @@ pub(super) struct TemporalFields {
 
 impl TemporalFields {
     /// Splits a value into its parts. Returns None if it is not an instant.
-    pub(super) fn of(value: &Value) -> Option<TemporalFields> {
+    pub(super) fn from_value(value: &Value) -> Option<TemporalFields> {
         let (days, nanoseconds, zone) = match value {
             Value::Date(date) => (Some(date.days), None, None),
             Value::LocalTime(time) => (None, Some(time.nanoseconds), None),
@@ -135,7 +135,7 @@ pub(super) fn assemble(
     })
 }
 
-/// Creates a DateTime from an instant, shown in a time zone.
+/// Creates a DateTime from an instant and a time zone.
 pub(super) fn at_instant(seconds: i64, nanoseconds: u32, zone: &ZoneName) -> Result<Value, ExecError> {
     let zone = zone::at_instant(zone, seconds)?;
     checked_days(seconds.div_euclid(86_400))?;

@@ -4,7 +4,7 @@
 use samyama_graph::{Value, Zone};
 
 use super::civil::{
-    Civil, NS_PER_SECOND, YEAR_MAX, civil_of, day_of_week, day_of_year, days_in_month, days_of,
+    Civil, NS_PER_SECOND, YEAR_MAX, civil_from_days, day_of_week, day_of_year, days_from_civil, days_in_month,
 };
 use super::invalid;
 use super::parts::{self, TemporalFields};
@@ -45,11 +45,11 @@ pub(super) enum PatternToken {
 const LETTERS: &str = "yuMLdDHhkKmsSaEzZXxV";
 
 /// Tokenizes a pattern. Fails on any letter not in `letters`.
-pub(super) fn pieces(pattern: &str, letters: &str) -> Result<Vec<PatternToken>, ExecError> {
+pub(super) fn tokenize(pattern: &str, letters: &str) -> Result<Vec<PatternToken>, ExecError> {
     if pattern.len() > DATE_PATTERN_BYTES_MAX {
         return Err(invalid(format!("A date pattern is limited to {DATE_PATTERN_BYTES_MAX} bytes")));
     }
-    let mut pieces = Vec::new();
+    let mut tokens = Vec::new();
     let mut characters = pattern.chars().peekable();
     while let Some(c) = characters.next() {
         if c == '\'' {
@@ -64,7 +64,7 @@ pub(super) fn pieces(pattern: &str, letters: &str) -> Result<Vec<PatternToken>, 
                     text.push(c);
                 }
             }
-            pieces.push(PatternToken::Text(text));
+            tokens.push(PatternToken::Text(text));
         } else if c.is_ascii_alphabetic() {
             if !letters.contains(c) {
                 return Err(invalid(format!(
@@ -76,17 +76,17 @@ pub(super) fn pieces(pattern: &str, letters: &str) -> Result<Vec<PatternToken>, 
                 count += 1;
             }
             if count > LETTERS_MAX {
-                let what = format!("invalid pattern: `{c}` is repeated more than {LETTERS_MAX} times");
-                return Err(invalid(what));
+                let message = format!("invalid pattern: `{c}` is repeated more than {LETTERS_MAX} times");
+                return Err(invalid(message));
             }
-            pieces.push(PatternToken::Field(c, count));
+            tokens.push(PatternToken::Field(c, count));
         } else if "[]{}#".contains(c) && letters != LETTERS {
             return Err(invalid(format!("invalid pattern `{pattern}`: `{c}` must be quoted")));
         } else {
-            pieces.push(PatternToken::Text(c.to_string()));
+            tokens.push(PatternToken::Text(c.to_string()));
         }
     }
-    Ok(pieces)
+    Ok(tokens)
 }
 
 /// Returns the length of an APOC time unit in milliseconds.
@@ -141,10 +141,10 @@ pub(super) fn format_value(value: &Value, pattern: &str) -> Result<String, ExecE
 /// `apoc.date.*` follows Java's older `SimpleDateFormat`, where `u` is the day of the week rather than the
 /// year, and `S` is milliseconds rather than a fraction.
 fn write(value: &Value, pattern: &str, is_simple_date_format: bool) -> Result<String, ExecError> {
-    let fields = TemporalFields::of(value).unwrap_or_default();
+    let fields = TemporalFields::from_value(value).unwrap_or_default();
     let mut text = String::new();
-    for piece in pieces(pattern, LETTERS)? {
-        let (letter, count) = match piece {
+    for token in tokenize(pattern, LETTERS)? {
+        let (letter, count) = match token {
             PatternToken::Text(fixed) => {
                 text.push_str(&fixed);
                 continue;
@@ -172,7 +172,7 @@ fn write(value: &Value, pattern: &str, is_simple_date_format: bool) -> Result<St
 }
 
 pub(super) fn date_field(letter: char, count: usize, days: i64) -> String {
-    let Civil { year, month, day } = civil_of(days);
+    let Civil { year, month, day } = civil_from_days(days);
     let number = match letter {
         'y' | 'u' if count == 2 => year.rem_euclid(100),
         'y' | 'u' => year,
@@ -258,11 +258,12 @@ fn number(text: &str, width: usize) -> Option<(i64, &str)> {
 }
 
 /// Parses a leading full or three-letter name. Returns its 1-based index in `names` and the remaining input.
-fn named<'t>(text: &'t str, names: &[&str]) -> Option<(i64, &'t str)> {
-    let begins = |name: &str| text.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
+fn parse_name<'t>(text: &'t str, names: &[&str]) -> Option<(i64, &'t str)> {
+    let has_prefix =
+        |name: &str| text.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
     names.iter().enumerate().find_map(|(position, name)| {
-        let length = if begins(name) { name.len() } else { 3 };
-        begins(&name[..length]).then(|| (position as i64 + 1, &text[length..]))
+        let length = if has_prefix(name) { name.len() } else { 3 };
+        has_prefix(&name[..length]).then(|| (position as i64 + 1, &text[length..]))
     })
 }
 
@@ -289,10 +290,10 @@ impl ParsedFields {
     ) -> Option<&'t str> {
         let width = if is_fixed_width { count } else { 18 };
         if letter == 'E' {
-            return named(text, &DAYS).map(|(_, rest)| rest);
+            return parse_name(text, &DAYS).map(|(_, rest)| rest);
         }
         if matches!(letter, 'M' | 'L') && count > 2 {
-            let (month, rest) = named(text, &MONTHS)?;
+            let (month, rest) = parse_name(text, &MONTHS)?;
             self.civil.month = month;
             return Some(rest);
         }
@@ -344,7 +345,7 @@ impl ParsedFields {
     /// Moves a two-digit year into the century that began 80 years ago.
     fn choose_century(&mut self, now_ms: i64) {
         let (today, second) =
-            (civil_of(now_ms.div_euclid(86_400_000)), now_ms.rem_euclid(86_400_000) / 1_000);
+            (civil_from_days(now_ms.div_euclid(86_400_000)), now_ms.rem_euclid(86_400_000) / 1_000);
         let first_year = today.year - 80;
         self.civil.year = first_year + (self.civil.year - first_year).rem_euclid(100);
         let Civil { year, month, day } = self.civil;
@@ -360,7 +361,7 @@ impl ParsedFields {
 /// # Errors
 /// The text does not match the pattern.
 pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName, now_ms: i64) -> Result<i64, ExecError> {
-    let wrong = || invalid(format!("Unparseable date: \"{text}\" does not match `{pattern}`"));
+    let error = || invalid(format!("Unparseable date: \"{text}\" does not match `{pattern}`"));
     let civil = Civil { year: 1970, month: 1, day: 1 };
     let mut read = ParsedFields {
         civil,
@@ -374,16 +375,16 @@ pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName, now_ms: i64) -> 
         is_afternoon: false,
         offset: None,
     };
-    let (pieces, mut rest) = (pieces(pattern, LETTERS)?, text);
-    for (position, piece) in pieces.iter().enumerate() {
-        rest = match piece {
+    let (tokens, mut rest) = (tokenize(pattern, LETTERS)?, text);
+    for (position, token) in tokens.iter().enumerate() {
+        rest = match token {
             PatternToken::Text(fixed) => rest.strip_prefix(fixed.as_str()),
             PatternToken::Field(letter, count) => {
-                let is_fixed_width = matches!(pieces.get(position + 1), Some(PatternToken::Field(..)));
+                let is_fixed_width = matches!(tokens.get(position + 1), Some(PatternToken::Field(..)));
                 read.take((*letter, *count), is_fixed_width, rest)
             }
         }
-        .ok_or_else(wrong)?;
+        .ok_or_else(error)?;
     }
     if read.is_afternoon && !read.has_24_hour_clock {
         read.hour += 12;
@@ -392,16 +393,16 @@ pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName, now_ms: i64) -> 
         read.choose_century(now_ms);
     }
     if !read.is_valid() {
-        return Err(wrong());
+        return Err(error());
     }
     let second = read.hour * 3600 + read.minute * 60 + read.second;
     let zone = read.offset.map_or_else(|| zone.clone(), ZoneName::Offset);
     let first = Civil { day: 1, ..read.civil };
-    let [_, instant] = instants_of(&zone, days_of(first) + read.civil.day - 1, second)?;
+    let [_, instant] = instants_of(&zone, days_from_civil(first) + read.civil.day - 1, second)?;
     instant
         .checked_mul(1_000)
         .and_then(|ms| ms.checked_add(read.ms))
-        .ok_or_else(wrong)
+        .ok_or_else(error)
         .and_then(check_gregorian)
 }
 

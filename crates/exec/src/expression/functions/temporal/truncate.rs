@@ -18,7 +18,8 @@ pub(super) fn truncate(
     map: Option<&Map>,
     today: i64,
 ) -> Result<Value, ExecError> {
-    let parts = TemporalFields::of(value).ok_or_else(|| wrong_type("truncate", "a temporal value", value))?;
+    let parts =
+        TemporalFields::from_value(value).ok_or_else(|| wrong_type("truncate", "a temporal value", value))?;
     if kind.has_date() && parts.days.is_none() {
         return Err(wrong_type("truncate", "a value with a date", value));
     }
@@ -33,8 +34,8 @@ pub(super) fn truncate(
     }
     let (mut days, mut nanoseconds) = truncated(unit, parts.days, parts.nanoseconds.unwrap_or(0))?;
     let mut zone = zone::name_of(parts.zone.as_ref().unwrap_or(&zone::UTC));
-    if let (TemporalKind::Time, Some(known)) = (kind, &parts.zone) {
-        zone = ZoneName::Offset(zone::offset_seconds(known));
+    if let (TemporalKind::Time, Some(source_zone)) = (kind, &parts.zone) {
+        zone = ZoneName::Offset(zone::offset_seconds(source_zone));
     }
     if let Some(map) = map {
         check_keys(kind, map)?;
@@ -71,8 +72,8 @@ fn is_time_key(key: &str) -> bool {
 }
 
 fn without_fraction(map: &Map) -> Map {
-    let kept = map.iter().filter(|(key, _)| FRACTIONS.iter().all(|(part, _)| ***key != **part));
-    Map::from_pairs(kept.map(|(key, value)| (key.clone(), value.clone())))
+    let entries = map.iter().filter(|(key, _)| FRACTIONS.iter().all(|(part, _)| ***key != **part));
+    Map::from_pairs(entries.map(|(key, value)| (key.clone(), value.clone())))
 }
 
 /// Returns the nanoseconds of a unit of time. Returns None for units of the calendar, such as months.
@@ -97,8 +98,8 @@ fn truncated(unit: &str, days: Option<i64>, nanoseconds: u64) -> Result<(i64, u6
 
 fn truncated_date(unit: &str, days: Option<i64>) -> Result<i64, ExecError> {
     let Some(days) = days else { return Err(invalid(format!("a time cannot be truncated to '{unit}'"))) };
-    let civil = civil_of(days);
-    let year = |step: i64| days_of(Civil { year: civil.year / step * step, month: 1, day: 1 });
+    let civil = civil_from_days(days);
+    let year = |step: i64| days_from_civil(Civil { year: civil.year / step * step, month: 1, day: 1 });
     Ok(match unit {
         "millennium" => year(1000),
         "century" => year(100),
@@ -106,7 +107,7 @@ fn truncated_date(unit: &str, days: Option<i64>) -> Result<i64, ExecError> {
         "year" => year(1),
         "weekYear" => first_week(week_of(days).0),
         "quarter" => first_of_quarter(civil.year, quarter_of(civil.month)),
-        "month" => days_of(Civil { day: 1, ..civil }),
+        "month" => days_from_civil(Civil { day: 1, ..civil }),
         "week" => days - (day_of_week(days) - 1),
         _ => return Err(invalid(format!("unknown truncation unit '{unit}'"))),
     })

@@ -8,7 +8,7 @@ use jiff::civil::DateTime as CivilDateTime;
 use jiff::tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase};
 use samyama_graph::Zone;
 
-use super::civil::{Civil, civil_of};
+use super::civil::{Civil, civil_from_days};
 use super::invalid;
 use crate::ExecError;
 
@@ -18,8 +18,7 @@ pub(super) const UTC: Zone = Zone::Offset(0);
 /// The maximum UTC offset.
 const OFFSET_SECONDS_MAX: i32 = 18 * 3600;
 
-/// A time zone as a user names it. The offset of a named zone is not known yet, because
-/// it depends on the instant.
+/// A user-supplied time zone. A named zone's offset is resolved later, because it depends on the instant.
 #[derive(Clone, Debug)]
 pub(crate) enum ZoneName {
     Offset(i32),
@@ -108,7 +107,7 @@ pub(super) fn instants_of(zone: &ZoneName, days: i64, second_of_day: i64) -> Res
     match zone {
         ZoneName::Offset(seconds) => Ok([local - i64::from(*seconds); 2]),
         ZoneName::Named(name) => {
-            let Civil { year, month, day } = civil_of(equivalent_supported_day(days));
+            let Civil { year, month, day } = civil_from_days(equivalent_supported_day(days));
             let time =
                 [second_of_day / 3600, second_of_day / 60 % 60, second_of_day % 60].map(|part| part as i8);
             let civil = CivilDateTime::new(year as i16, month as i8, day as i8, time[0], time[1], time[2], 0)

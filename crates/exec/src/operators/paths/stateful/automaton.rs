@@ -139,8 +139,8 @@ impl Automaton {
         });
         // If only one segment varies, the length of the whole path bounds it, and no states have to count its repetitions.
         let mut varying = segments.iter_mut().filter(|segment| segment.max != Some(segment.min));
-        if let (Some(only), None) = (varying.next(), varying.next()) {
-            only.max = None;
+        if let (Some(single), None) = (varying.next(), varying.next()) {
+            single.max = None;
         }
         Self { segments, length_max, reversed }
     }

@@ -44,7 +44,7 @@ struct Edge {
 
 /// The last relationship of the walks to a vertex. If they all have the same one, no path leaves the vertex over it.
 #[derive(Clone, Copy, PartialEq)]
-enum Entrance {
+enum IncomingEdge {
     Missing,
     Only(RelationshipId),
     Any,
@@ -237,41 +237,41 @@ impl ProductGraph {
         Ok(())
     }
 
-    fn entrances(&self, context: &mut Context<'_>) -> Result<Vec<Entrance>, ExecError> {
+    fn incoming_edges(&self, context: &mut Context<'_>) -> Result<Vec<IncomingEdge>, ExecError> {
         context.steps(self.edges.len())?;
-        let mut entrances = vec![Entrance::Missing; self.vertices.len()];
+        let mut incoming = vec![IncomingEdge::Missing; self.vertices.len()];
         let mut segment_ends: Vec<_> = self.edges.iter().filter(|edge| edge.relationship.is_none()).collect();
         segment_ends.sort_unstable_by_key(|edge| self.vertices[edge.from as usize].state.segment);
-        entrances[SOURCE] = Entrance::Any;
+        incoming[SOURCE] = IncomingEdge::Any;
         for edge in self.edges.iter().filter(|edge| edge.relationship.is_some()).chain(segment_ends) {
-            let new = edge.relationship.map_or(entrances[edge.from as usize], Entrance::Only);
-            let known = &mut entrances[edge.to as usize];
-            *known = if [Entrance::Missing, new].contains(known) { new } else { Entrance::Any };
+            let new = edge.relationship.map_or(incoming[edge.from as usize], IncomingEdge::Only);
+            let existing = &mut incoming[edge.to as usize];
+            *existing = if [IncomingEdge::Missing, new].contains(existing) { new } else { IncomingEdge::Any };
         }
-        Ok(entrances)
+        Ok(incoming)
     }
 
     /// Computes the distances, and lists the edges into each vertex by the distance of their other ends. The edges into one vertex all
     /// have the same length, so the first one lies on a shortest walk.
     fn measure(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
         let (mut last_in, mut waiting) = (vec![NONE; self.vertices.len()], VecDeque::from([SOURCE]));
-        let entrances = self.entrances(context)?;
+        let incoming = self.incoming_edges(context)?;
         self.vertices[SOURCE].distance = 0;
         while let Some(from) = waiting.pop_front() {
             let mut next = self.vertices[from].first_out;
             while let Some(edge) = linked(next) {
                 context.step()?;
-                let own = std::mem::replace(&mut next, self.edges[edge].next_out);
+                let current = std::mem::replace(&mut next, self.edges[edge].next_out);
                 // At a hub, each leaf would otherwise offer a detour to the search for every other leaf.
-                if self.unique_relationship(edge).is_some_and(|id| entrances[from] == Entrance::Only(id)) {
+                if self.unique_relationship(edge).is_some_and(|id| incoming[from] == IncomingEdge::Only(id)) {
                     continue;
                 }
                 let (to, has_length) =
                     (self.edges[edge].to as usize, self.edges[edge].relationship.is_some());
-                if let Some(before) = linked(std::mem::replace(&mut last_in[to], own)) {
-                    self.edges[before].next_in = own;
+                if let Some(before) = linked(std::mem::replace(&mut last_in[to], current)) {
+                    self.edges[before].next_in = current;
                 } else {
-                    self.vertices[to].first_in = own;
+                    self.vertices[to].first_in = current;
                     self.vertices[to].distance = self.vertices[from].distance + u32::from(has_length);
                     if has_length { waiting.push_back(to) } else { waiting.push_front(to) }
                 }
@@ -290,10 +290,10 @@ impl ProductGraph {
             else {
                 continue;
             };
-            let again = self.relationship(edge).filter(|id| !seen.insert(*id));
-            context.steps(again.map_or(1, |_| self.vertices[vertex].distance as usize))?;
-            self.vertices[vertex].is_trail = again.is_none()
-                || self.shortest_walk(edge).skip(1).all(|earlier| self.relationship(earlier) != again);
+            let repeated = self.relationship(edge).filter(|id| !seen.insert(*id));
+            context.steps(repeated.map_or(1, |_| self.vertices[vertex].distance as usize))?;
+            self.vertices[vertex].is_trail = repeated.is_none()
+                || self.shortest_walk(edge).skip(1).all(|earlier| self.relationship(earlier) != repeated);
         }
         Ok(())
     }
@@ -304,7 +304,7 @@ impl ProductGraph {
         (is_trail && Some(distance.into()) <= self.horizon).then_some((node, distance.into()))
     }
 
-    /// Yields an edge, and then those of the shortest walk from there back to the source.
+    /// Yields an edge, followed by the shortest walk from it back to the source.
     pub(super) fn shortest_walk(&self, last: usize) -> impl Iterator<Item = usize> {
         std::iter::successors(Some(last), |edge| self.first_into(self.tail(*edge)))
     }

@@ -1,9 +1,9 @@
 //! Enumerates the paths to one vertex of a product graph in order of length, with the algorithm of Yen (1971)
 //! and Lawler (1972).
 //!
-//! A path is a list of edges from its end back to the source. Every later path follows an earlier one for a while and then deviates.
-//! A deviation is completed by the shortest walk that repeats none of its relationships, and is dropped if there is none. So the
-//! search does not wander through a part of the graph from which no trail leads back.
+//! A path is a list of edges from its end back to the source. Each later path shares a prefix with an earlier
+//! one and then deviates. A deviation is completed by the shortest walk that repeats none of its
+//! relationships, and is dropped if there is none. This prunes regions with no trail back to the source.
 
 use std::cmp::Reverse;
 use std::collections::hash_map::Entry;
@@ -110,7 +110,7 @@ impl RankedPaths {
         first: Option<usize>,
         graph: &ProductGraph,
     ) {
-        // Turning back over the last relationship is the most frequent dead end.
+        // Backtracking over the last relationship is the most common dead end.
         let last = base[..shared].last().and_then(|edge| graph.unique_relationship(*edge));
         let is_open = |edge: &usize| {
             base.get(shared) != Some(edge) && (last.is_none() || graph.relationship(*edge) != last)

@@ -37,18 +37,20 @@ impl Hnsw {
         similarity: Similarity,
         vectors: &OrdMap<u64, Vector>,
     ) -> Result<Self, FormatError> {
-        let (mut hnsw, mut known, count) = (Hnsw::new(similarity), Vec::new(), bytes.take_count()? as u32);
+        let (mut hnsw, mut vectors_by_point, count) =
+            (Hnsw::new(similarity), Vec::new(), bytes.take_count()? as u32);
         for point in 0..count {
-            let (wanted, mut entities, mut vector) = (bytes.take_u32()?, SmallVec::new(), None);
+            let (expected, mut entities, mut vector) = (bytes.take_u32()?, SmallVec::new(), None);
             for _ in 0..bytes.take_count()? {
                 let entity = bytes.take_uint()?;
-                let is_same =
-                    |own: &&Vector| vector.map_or_else(|| checksum(own) == wanted, |first| first == *own);
-                if let Some(own) = vectors.get(&entity).filter(is_same) {
+                let is_same = |current: &&Vector| {
+                    vector.map_or_else(|| checksum(current) == expected, |first| first == *current)
+                };
+                if let Some(current) = vectors.get(&entity).filter(is_same) {
                     if hnsw.point_of.insert(entity, point).is_some() || entities.last() > Some(&entity) {
                         return malformed(format!("entity {entity} is out of order"));
                     }
-                    vector = Some(own);
+                    vector = Some(current);
                     entities.push(entity);
                 }
             }
@@ -59,15 +61,18 @@ impl Hnsw {
                     .collect::<Result<_, _>>()?,
             );
             hnsw.entities.push(entities);
-            known.push(vector);
+            vectors_by_point.push(vector);
         }
-        hnsw.vacant = known.iter().filter(|vector| vector.is_none()).count();
-        let Some(any) = known.iter().flatten().next().filter(|_| 2 * hnsw.vacant < known.len()) else {
+        hnsw.vacant = vectors_by_point.iter().filter(|vector| vector.is_none()).count();
+        let Some(any) =
+            vectors_by_point.iter().flatten().next().filter(|_| 2 * hnsw.vacant < vectors_by_point.len())
+        else {
             return malformed("most vectors have changed");
         };
-        for (point, vector) in (0..).zip(&known) {
+        for (point, vector) in (0..).zip(&vectors_by_point) {
             // A vacant point is only used for routing, so it can borrow a neighbor's position.
-            let near = || hnsw.bottom.get(point).as_slice().iter().find_map(|link| known[*link as usize]);
+            let near =
+                || hnsw.bottom.get(point).as_slice().iter().find_map(|link| vectors_by_point[*link as usize]);
             hnsw.points.push(Quantized::new(vector.or_else(near).unwrap_or(any), similarity));
         }
         hnsw.entry = (0..count).rev().max_by_key(|point| top_layer(*point));

@@ -25,13 +25,12 @@ const LINKS_MAX: usize = 31;
 const NEW_LINKS_MAX: usize = 20;
 /// The candidate list size on insertion (`efConstruction`).
 const INSERT_CANDIDATES: usize = 100;
-/// The number of points that a search takes from one layer to the next. With a single one, it can end in the
-/// wrong cluster.
+/// The number of entry points passed down to the next layer. A single one can lead to the wrong cluster.
 const DESCENT_CANDIDATES: usize = 4;
 /// The sample size for estimating filter selectivity.
 const SAMPLE_POINTS: usize = 256;
-/// A search without a filter compares at least this many points for each one that it finds.
-const VISITS_PER_FIND_MIN: usize = 8;
+/// An unfiltered search visits at least this many points per result.
+const VISITS_PER_RESULT_MIN: usize = 8;
 
 #[derive(Clone, Copy, Default)]
 #[repr(align(64))]
@@ -53,7 +52,7 @@ impl Links {
 
 /// A point and its distance from a query. Nonnegative floats sort like their bit patterns.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Near {
+struct Candidate {
     distance_bits: u64,
     point: u32,
 }
@@ -74,7 +73,7 @@ pub(super) struct Hnsw {
     points: ChunkedVec<Quantized>,
     /// The links of each point in layer 0.
     bottom: ChunkedVec<Links>,
-    /// The links of each point in the layers from 1 on.
+    /// Each point's links in layers 1 and above.
     upper: ChunkedVec<Box<[Links]>>,
     /// The entities of each point, in ascending order.
     entities: ChunkedVec<SmallVec<[u64; 1]>>,
@@ -124,11 +123,11 @@ impl Hnsw {
             nearest = self.search_layer(&new, &nearest, layer, &beam).unwrap_or_default();
             links[layer] = self.choose(&nearest, NEW_LINKS_MAX);
         }
-        if let Some(same) = nearest.first().filter(|near| near.distance_bits == 0) {
-            let entities = self.entities.get_mut(same.point);
+        if let Some(duplicate) = nearest.first().filter(|candidate| candidate.distance_bits == 0) {
+            let entities = self.entities.get_mut(duplicate.point);
             self.vacant -= usize::from(entities.is_empty());
             entities.insert(entities.partition_point(|other| *other < entity), entity);
-            self.point_of.insert(entity, same.point);
+            self.point_of.insert(entity, duplicate.point);
             return;
         }
         self.points.push(new);
@@ -152,14 +151,16 @@ impl Hnsw {
         }
         let query = Quantized::new(query, self.similarity);
         let found = self.search_layer(&query, &self.descend(&query, 0), 0, beam)?;
-        let content = |near: &Near| (&self.points.get(near.point).vector, &self.entities.get(near.point)[..]);
+        let content = |candidate: &Candidate| {
+            (&self.points.get(candidate.point).vector, &self.entities.get(candidate.point)[..])
+        };
         Some(found.iter().map(content).collect())
     }
 
     /// Returns false if sampling shows that the filter is too selective for the search to finish.
     fn accepts_enough(&self, beam: &Beam<'_>) -> bool {
         let (Some(accepts), len @ 1..) = (beam.accepts, self.points.len() as u64) else { return true };
-        let needed = (SAMPLE_POINTS * beam.width * VISITS_PER_FIND_MIN) / beam.visits_max;
+        let needed = (SAMPLE_POINTS * beam.width * VISITS_PER_RESULT_MIN) / beam.visits_max;
         let sample = (0..SAMPLE_POINTS as u32).map(|number| (hash(number) % len) as u32);
         let accepted = sample.filter(|point| self.entities.get(*point).iter().any(|id| accepts(*id)));
         accepted.take(needed).count() == needed
@@ -173,12 +174,12 @@ impl Hnsw {
         if layer == 0 { self.bottom.get(point) } else { &self.upper.get(point)[layer - 1] }
     }
 
-    fn near(&self, query: &Quantized, point: u32) -> Near {
-        Near { distance_bits: query.distance(self.points.get(point), self.similarity).to_bits(), point }
+    fn near(&self, query: &Quantized, point: u32) -> Candidate {
+        Candidate { distance_bits: query.distance(self.points.get(point), self.similarity).to_bits(), point }
     }
 
     /// Returns the points at which a search in `layer` begins.
-    fn descend(&self, query: &Quantized, layer: usize) -> Vec<Near> {
+    fn descend(&self, query: &Quantized, layer: usize) -> Vec<Candidate> {
         let beam = Beam { width: DESCENT_CANDIDATES, visits_max: usize::MAX, accepts: None };
         let mut nearest: Vec<_> = self.entry.iter().map(|entry| self.near(query, *entry)).collect();
         for layer in (layer + 1..=self.height()).rev() {
@@ -191,10 +192,10 @@ impl Hnsw {
     fn search_layer(
         &self,
         query: &Quantized,
-        start: &[Near],
+        start: &[Candidate],
         layer: usize,
         beam: &Beam<'_>,
-    ) -> Option<Vec<Near>> {
+    ) -> Option<Vec<Candidate>> {
         let mut visited = vec![0_u64; self.points.len().div_ceil(64)];
         let mut is_first_visit = |point: u32| {
             let (word, bit) = (&mut visited[point as usize / 64], 1 << (point % 64));
@@ -202,24 +203,25 @@ impl Hnsw {
         };
         let (mut open, mut found) =
             (BinaryHeap::with_capacity(4 * beam.width), BinaryHeap::with_capacity(beam.width + 1));
-        let is_too_far =
-            |found: &BinaryHeap<Near>, near| found.len() >= beam.width && found.peek() < Some(&near);
-        let mut fresh: Vec<u32> =
-            start.iter().map(|near| near.point).filter(|p| is_first_visit(*p)).collect();
+        let is_too_far = |found: &BinaryHeap<Candidate>, candidate| {
+            found.len() >= beam.width && found.peek() < Some(&candidate)
+        };
+        let mut unvisited: Vec<u32> =
+            start.iter().map(|candidate| candidate.point).filter(|p| is_first_visit(*p)).collect();
         let mut visits = 0;
         loop {
-            fresh.iter().for_each(|point| prefetch(self.points.get(*point)));
-            fresh.iter().for_each(|point| self.points.get(*point).prefetch_bytes());
-            visits += fresh.len();
-            for point in fresh.drain(..) {
-                let near = self.near(query, point);
-                if is_too_far(&found, near) {
+            unvisited.iter().for_each(|point| prefetch(self.points.get(*point)));
+            unvisited.iter().for_each(|point| self.points.get(*point).prefetch_bytes());
+            visits += unvisited.len();
+            for point in unvisited.drain(..) {
+                let candidate = self.near(query, point);
+                if is_too_far(&found, candidate) {
                     continue;
                 }
-                open.push(Reverse(near));
+                open.push(Reverse(candidate));
                 prefetch(self.links(point, layer));
                 if beam.accepts.is_none_or(|accepts| self.entities.get(point).iter().any(|id| accepts(*id))) {
-                    found.push(near);
+                    found.push(candidate);
                 }
                 if found.len() > beam.width {
                     found.pop();
@@ -231,13 +233,13 @@ impl Hnsw {
             if visits > beam.visits_max {
                 return None;
             }
-            fresh.extend(self.links(next.point, layer).as_slice().iter().filter(|p| is_first_visit(**p)));
+            unvisited.extend(self.links(next.point, layer).as_slice().iter().filter(|p| is_first_visit(**p)));
         }
     }
 
     /// Selects diverse neighbors from sorted candidates, skipping any that is closer to a selected neighbor
     /// than to the point itself.
-    fn choose(&self, candidates: &[Near], count_max: usize) -> Links {
+    fn choose(&self, candidates: &[Candidate], count_max: usize) -> Links {
         let mut chosen = Links::default();
         for candidate in candidates {
             let vector = self.points.get(candidate.point);

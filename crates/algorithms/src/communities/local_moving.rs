@@ -84,18 +84,18 @@ impl<'a, 'c> Level<'a, 'c> {
                 self.job.step(self.graph.adjacency.degree(node))?;
                 let others = self.graph.edges(node).filter(|(target, _)| *target != node);
                 others.for_each(|(target, weight)| votes.add(communities[target], weight));
-                let (own, strength) = (communities[node], self.strengths[node]);
-                volumes[own as usize] -= strength;
+                let (current, strength) = (communities[node], self.strengths[node]);
+                volumes[current as usize] -= strength;
                 let cost = strength * self.penalty;
-                let stay_gain = votes.weight_of(own) - cost * volumes[own as usize];
-                let (best, gain) = votes.drain().fold((own, stay_gain), |best, (community, weight)| {
+                let stay_gain = votes.weight_of(current) - cost * volumes[current as usize];
+                let (best, gain) = votes.drain().fold((current, stay_gain), |best, (community, weight)| {
                     // Volumes are nonnegative, so skip the lookup unless the weight alone could win.
                     let gain =
                         if weight > best.1 { weight - cost * volumes[community as usize] } else { weight };
                     if gain > best.1 { (community, gain) } else { best }
                 });
                 volumes[best as usize] += strength;
-                if best != own {
+                if best != current {
                     (communities[node], gained) = (best, gained + gain - stay_gain);
                     for &target in self.graph.adjacency.neighbors(node) {
                         is_due[target as usize] |= communities[target as usize] != best;
@@ -109,27 +109,28 @@ impl<'a, 'c> Level<'a, 'c> {
         Ok(())
     }
 
-    /// Splits each community into well-connected parts (Traag et al., "From Louvain to Leiden", 2019). A node that is still alone
-    /// joins a part with a probability that grows with `exp(gain / randomness)`.
+    /// Splits each community into well-connected parts (Traag et al., "From Louvain to Leiden", 2019). A
+    /// singleton node joins a part with a probability that grows with `exp(gain / randomness)`.
     pub fn refine(
         &self,
         communities: &[u32],
         randomness: f64,
         random: &mut Xoshiro256PlusPlus,
     ) -> Result<Vec<u32>, ExecError> {
-        let (count, whole) = (communities.len(), self.volumes(communities));
+        let (count, community_volumes) = (communities.len(), self.volumes(communities));
         let (mut parts, mut volumes): (Vec<u32>, _) = ((0..count as u32).collect(), self.strengths.clone());
         // The weight from each part to the rest of its community.
         let cut =
             |node| self.weight_to(node, |target| target != node && communities[target] == communities[node]);
         let mut cuts = (0..count).map(cut).collect::<Result<Vec<_>, _>>()?;
-        let (mut is_alone, mut votes) = (vec![true; count], Votes::new(count));
+        let (mut is_singleton, mut votes) = (vec![true; count], Votes::new(count));
         for node in 0..count {
             let (community, strength) = (communities[node], self.strengths[node]);
             let is_well_connected = |part: usize| {
-                cuts[part] >= volumes[part] * self.penalty * (whole[community as usize] - volumes[part])
+                cuts[part]
+                    >= volumes[part] * self.penalty * (community_volumes[community as usize] - volumes[part])
             };
-            if !is_alone[node] || !is_well_connected(node) {
+            if !is_singleton[node] || !is_well_connected(node) {
                 continue;
             }
             self.job.step(self.graph.adjacency.degree(node))?;
@@ -145,7 +146,7 @@ impl<'a, 'c> Level<'a, 'c> {
                     .then(|| (part as usize, weight, gain - randomness * (-random.random::<f64>().ln()).ln()))
             });
             if let Some((part, weight, _)) = candidates.max_by(|a, b| a.2.total_cmp(&b.2)) {
-                (parts[node], is_alone[part]) = (part as u32, false);
+                (parts[node], is_singleton[part]) = (part as u32, false);
                 volumes[part] += strength;
                 cuts[part] += cuts[node] - 2.0 * weight;
             }

@@ -10,36 +10,36 @@ use samyama_exec::{Entity, ExecError, Read};
 use samyama_graph::{NodeId, Path, PathStep, RelationshipId, Value};
 
 use super::options::RelationshipFilter;
-use crate::native::{Opened, failed, rows};
+use crate::native::{OpenResult, failed, rows};
 
 /// The best known path to a node: its weight, last step and predecessor.
 type BestPath = (f64, Option<(PathStep, NodeId)>);
 
-pub fn dijkstra(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let [Value::Node(start), Value::Node(end), filter, Value::String(key), default, wanted] = arguments
+pub fn dijkstra(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
+    let [Value::Node(start), Value::Node(end), filter, Value::String(key), default, path_count] = arguments
     else {
         return Err(failed(context, "expected two nodes and a property name"));
     };
-    if !matches!(wanted, Value::Integer(1)) {
+    if !matches!(path_count, Value::Integer(1)) {
         return Err(failed(context, "`numberOfWantedPaths` can only be 1"));
     }
     let filter = RelationshipFilter::parse(if let Value::String(text) = filter { text } else { "" });
-    let mut arrivals = FxHashMap::<NodeId, BestPath>::from_iter([(*start, (0.0, None))]);
+    let mut best_paths = FxHashMap::<NodeId, BestPath>::from_iter([(*start, (0.0, None))]);
     // Nonnegative floats sort like their bit patterns.
     let mut waiting = BinaryHeap::from([Reverse((0.0_f64.to_bits(), *start))]);
     while let Some(Reverse((bits, node))) = waiting.pop() {
         let weight = f64::from_bits(bits);
-        if weight > arrivals[&node].0 {
+        if weight > best_paths[&node].0 {
             continue;
         }
         if node == *end {
-            return rows(vec![vec![path(*start, node, &arrivals), Value::Float(weight)]]);
+            return rows(vec![vec![path(*start, node, &best_paths), Value::Float(weight)]]);
         }
         for step in filter.steps(node, context)? {
             context.step()?;
             let sum = weight + weight_of(step.relationship, key, default, context)?;
-            if arrivals.get(&step.node).is_none_or(|(best, _)| sum < *best) {
-                arrivals.insert(step.node, (sum, Some((step, node))));
+            if best_paths.get(&step.node).is_none_or(|(best, _)| sum < *best) {
+                best_paths.insert(step.node, (sum, Some((step, node))));
                 waiting.push(Reverse((sum.to_bits(), step.node)));
             }
         }
@@ -54,8 +54,8 @@ fn weight_of(
     context: &dyn ProcedureContext,
 ) -> Result<f64, ExecError> {
     let graph = context.graph_for(Read::Content(Entity::Relationship(id)));
-    let own = graph.property_key(key).map_or(Value::Null, |key| graph.relationship_property(id, key));
-    match if own.is_null() { default } else { &own } {
+    let value = graph.property_key(key).map_or(Value::Null, |key| graph.relationship_property(id, key));
+    match if value.is_null() { default } else { &value } {
         Value::Integer(weight) if *weight >= 0 => Ok(*weight as f64),
         Value::Float(weight) if *weight >= 0.0 => Ok(*weight),
         _ => Err(failed(
@@ -68,8 +68,8 @@ fn weight_of(
     }
 }
 
-fn path(start: NodeId, end: NodeId, arrivals: &FxHashMap<NodeId, BestPath>) -> Value {
-    let backwards = std::iter::successors(arrivals[&end].1, |(_, before)| arrivals[before].1);
+fn path(start: NodeId, end: NodeId, best_paths: &FxHashMap<NodeId, BestPath>) -> Value {
+    let backwards = std::iter::successors(best_paths[&end].1, |(_, before)| best_paths[before].1);
     let mut steps: Vec<_> = backwards.map(|(step, _)| step).collect();
     steps.reverse();
     Value::Path(Arc::new(Path { start, steps }))

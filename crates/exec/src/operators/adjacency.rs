@@ -15,7 +15,7 @@ pub(crate) fn type_ids(names: &[Arc<str>], graph: &Graph) -> TypeIds {
     sorted_types(names.iter().map(|name| graph.relationship_type(name)))
 }
 
-/// Sorts the types of a pattern, and leaves out those that the graph does not have.
+/// Sorts a pattern's types, omitting unknown ones.
 #[inline]
 pub(super) fn sorted_types(found: impl ExactSizeIterator<Item = Option<TypeId>>) -> TypeIds {
     if found.len() == 0 {
@@ -32,7 +32,7 @@ pub(super) fn sorted_types(found: impl ExactSizeIterator<Item = Option<TypeId>>)
 
 /// The types and the direction of a pattern. With direction `Both`, a self-loop matches only once.
 #[derive(Clone)]
-pub(crate) struct Sides {
+pub(crate) struct AdjacencyFilter {
     pub(crate) types: TypeIds,
     pub(crate) direction: PatternDirection,
 }
@@ -44,9 +44,9 @@ fn leading_to(entries: &[Adjacent], neighbor: NodeId) -> std::ops::Range<usize> 
     begin..begin + entries[begin..].iter().take_while(|entry| entry.neighbor() == neighbor).count()
 }
 
-impl Sides {
-    pub(crate) fn reversed(&self) -> Sides {
-        Sides { types: self.types.clone(), direction: self.direction.reversed() }
+impl AdjacencyFilter {
+    pub(crate) fn reversed(&self) -> AdjacencyFilter {
+        AdjacencyFilter { types: self.types.clone(), direction: self.direction.reversed() }
     }
 
     /// Visits the relationships of a node, as slices.
@@ -106,9 +106,9 @@ impl Sides {
     /// Returns the number of entries in the adjacency. A self-loop has one on each side.
     #[inline]
     pub(crate) fn entries(&self, graph: &Graph, node: NodeId) -> u64 {
-        let of_side =
+        let side_degree =
             |side: &Direction| self.types.iter().map(|id| graph.degree(node, *side, *id)).sum::<u64>();
-        self.direction.sides().iter().map(of_side).sum()
+        self.direction.sides().iter().map(side_degree).sum()
     }
 
     /// Returns the number of relationships of a node that are not among `used`, which is sorted.
@@ -135,6 +135,6 @@ impl Sides {
             PatternDirection::In => into,
             PatternDirection::Both => out.or(into),
         };
-        end.filter(|_| self.types.iter().any(|own| own.is_none_or(|own| own == ends.type_id)))
+        end.filter(|_| self.types.iter().any(|type_id| type_id.is_none_or(|type_id| type_id == ends.type_id)))
     }
 }

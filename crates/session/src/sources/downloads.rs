@@ -15,7 +15,7 @@ use samyama_exec::{Downloads, ExecError, WaitLimits};
 
 use super::unreadable;
 
-const PIECE_BYTES: usize = 1 << 16;
+const CHUNK_BYTES: usize = 1 << 16;
 
 /// Reads a file shared with concurrent readers.
 struct Reader {
@@ -39,8 +39,8 @@ pub(super) fn open_once(
     directory: &Path,
     open: impl FnOnce() -> Result<Box<dyn Read + Send>, ExecError>,
 ) -> Result<Box<dyn Read + Send>, ExecError> {
-    let kept = downloads.lock().get(url).cloned();
-    let file = kept.map_or_else(|| download(url, open()?, directory, wait_limits), Ok)?;
+    let cached = downloads.lock().get(url).cloned();
+    let file = cached.map_or_else(|| download(url, open()?, directory, wait_limits), Ok)?;
     downloads.lock().insert(url.to_owned(), Arc::clone(&file));
     Ok(Box::new(Reader { file, at: 0 }))
 }
@@ -55,12 +55,12 @@ fn download(
     let failed = |error: io::Error| unreadable(url, error);
     reserve_standard_streams();
     let mut file = tempfile::tempfile_in(directory).map_err(failed)?;
-    let mut piece = vec![0; PIECE_BYTES];
+    let mut buffer = vec![0; CHUNK_BYTES];
     loop {
         wait_limits.check()?;
-        match body.read(&mut piece).map_err(failed)? {
+        match body.read(&mut buffer).map_err(failed)? {
             0 => break,
-            read => file.write_all(&piece[..read]).map_err(failed)?,
+            read => file.write_all(&buffer[..read]).map_err(failed)?,
         }
     }
     Ok(Arc::new(file))

@@ -6,16 +6,16 @@ use samyama_config::Config;
 
 /// The configuration of this node's client-facing address.
 #[derive(Clone, Debug)]
-pub struct OwnAddress {
+pub struct AdvertisedAddress {
     /// `advertise.bolt`, which may be empty.
     pub(crate) advertised: String,
     /// Whether `cluster.members` names an address for clients.
-    pub(crate) listed: bool,
+    pub(crate) is_listed: bool,
 }
 
-impl OwnAddress {
+impl AdvertisedAddress {
     pub fn new(config: &Config) -> Self {
-        Self { advertised: config.advertise.bolt.clone(), listed: !config.cluster.members.is_empty() }
+        Self { advertised: config.advertise.bolt.clone(), is_listed: !config.cluster.members.is_empty() }
     }
 
     /// Returns the address of this node for one client. `recorded` is the address in the membership, and
@@ -27,13 +27,13 @@ impl OwnAddress {
     pub(crate) fn for_client<'a>(
         &'a self,
         recorded: &'a str,
-        is_alone: bool,
+        is_standalone: bool,
         client: Option<&'a str>,
     ) -> &'a str {
         if !self.advertised.is_empty() {
             return &self.advertised;
         }
-        if is_routable(recorded) && (self.listed || !is_alone) {
+        if is_routable(recorded) && (self.is_listed || !is_standalone) {
             return recorded;
         }
         client.unwrap_or(recorded)

@@ -12,21 +12,21 @@ const STEP_BYTES: usize = 256 << 10;
 /// One connection's reservation, released on drop.
 pub(super) struct InputReservation {
     memory: Option<Arc<dyn ReceiveMemory>>,
-    taken: usize,
+    reserved: usize,
 }
 
 impl InputReservation {
     pub fn new(memory: Option<Arc<dyn ReceiveMemory>>) -> Self {
-        Self { memory, taken: 0 }
+        Self { memory, reserved: 0 }
     }
 
     /// Resizes the reservation to `bytes`. Returns false if the budget is exhausted.
     pub fn hold(&mut self, bytes: usize) -> bool {
         let needed = bytes.saturating_sub(UNTRACKED_BYTES).next_multiple_of(STEP_BYTES);
-        if needed != self.taken && self.memory.as_ref().is_some_and(|memory| !memory.hold(needed)) {
+        if needed != self.reserved && self.memory.as_ref().is_some_and(|memory| !memory.hold(needed)) {
             return false;
         }
-        self.taken = needed;
+        self.reserved = needed;
         true
     }
 }
@@ -47,23 +47,26 @@ mod tests {
 
     impl ReceiveMemory for TestBudget {
         fn hold(&self, bytes: usize) -> bool {
-            (4 * STEP_BYTES).checked_sub(bytes).map(|left| self.0.store(left, Ordering::Relaxed)).is_some()
+            (4 * STEP_BYTES)
+                .checked_sub(bytes)
+                .map(|remaining| self.0.store(remaining, Ordering::Relaxed))
+                .is_some()
         }
     }
 
     #[test]
     fn buffered_bytes_are_reserved_and_released() {
         let budget = Arc::new(TestBudget(AtomicUsize::new(4 * STEP_BYTES)));
-        let left = || budget.0.load(Ordering::Relaxed) / STEP_BYTES;
+        let remaining = || budget.0.load(Ordering::Relaxed) / STEP_BYTES;
         let mut received = InputReservation::new(Some(Arc::<TestBudget>::clone(&budget)));
         assert!(received.hold(UNTRACKED_BYTES));
-        assert_eq!(left(), 4, "a short message reserves nothing");
+        assert_eq!(remaining(), 4, "a short message reserves nothing");
         assert!(received.hold(UNTRACKED_BYTES + 3 * STEP_BYTES));
-        assert_eq!(left(), 1);
+        assert_eq!(remaining(), 1);
         assert!(!received.hold(UNTRACKED_BYTES + 5 * STEP_BYTES), "exceeds the budget");
         assert!(received.hold(UNTRACKED_BYTES + 1));
-        assert_eq!(left(), 3);
+        assert_eq!(remaining(), 3);
         drop(received);
-        assert_eq!(left(), 4);
+        assert_eq!(remaining(), 4);
     }
 }

@@ -7,11 +7,11 @@ use samyama_graph::{ConstraintKind, EntityKind, Graph, IndexKind, KeyId};
 
 use super::errors;
 use crate::ExecError;
-use crate::plan::{ConstraintType, Described, EntityType};
+use crate::plan::{ConstraintType, EntityType, SchemaDescriptor};
 
 /// Returns the ids of the label or type and of the keys. Returns None if the graph lacks one of the names,
 /// because then no index or constraint can match.
-fn target(described: &Described, graph: &Graph) -> Option<(EntityKind, Vec<KeyId>)> {
+fn target(described: &SchemaDescriptor, graph: &Graph) -> Option<(EntityKind, Vec<KeyId>)> {
     let entity = match described.entity {
         EntityType::Node => EntityKind::Node(graph.label(&described.label)?),
         EntityType::Relationship => EntityKind::Relationship(graph.relationship_type(&described.label)?),
@@ -20,12 +20,12 @@ fn target(described: &Described, graph: &Graph) -> Option<(EntityKind, Vec<KeyId
     Some((entity, keys))
 }
 
-fn format_pattern(described: &Described) -> String {
+fn format_pattern(described: &SchemaDescriptor) -> String {
     format!(":{}({})", described.label, described.keys.join(", "))
 }
 
 /// Returns the name of the range index on these keys. Ignores indexes that belong to a constraint.
-pub(crate) fn index(described: &Described, graph: &Graph) -> Result<Arc<str>, ExecError> {
+pub(crate) fn index(described: &SchemaDescriptor, graph: &Graph) -> Result<Arc<str>, ExecError> {
     let found = target(described, graph).and_then(|(entity, keys)| {
         graph.indexes().find(|index| {
             index.entity == entity
@@ -34,11 +34,13 @@ pub(crate) fn index(described: &Described, graph: &Graph) -> Result<Arc<str>, Ex
                 && index.owner.is_none()
         })
     });
-    found.map(|index| Arc::clone(&index.name)).ok_or_else(|| errors::no_index_on(&format_pattern(described)))
+    found
+        .map(|index| Arc::clone(&index.name))
+        .ok_or_else(|| errors::index_not_found_on(&format_pattern(described)))
 }
 
 /// Returns the name of the constraint of this kind on these keys.
-pub(crate) fn constraint(described: &Described, graph: &Graph) -> Result<Arc<str>, ExecError> {
+pub(crate) fn constraint(described: &SchemaDescriptor, graph: &Graph) -> Result<Arc<str>, ExecError> {
     let is_target = |kind: &ConstraintKind| match described.kind {
         Some(ConstraintType::Unique) => *kind == ConstraintKind::Unique,
         Some(ConstraintType::Exists) => *kind == ConstraintKind::Exists,
@@ -53,5 +55,5 @@ pub(crate) fn constraint(described: &Described, graph: &Graph) -> Result<Arc<str
     });
     found
         .map(|constraint| Arc::clone(&constraint.name))
-        .ok_or_else(|| errors::no_constraint_on(&format_pattern(described)))
+        .ok_or_else(|| errors::constraint_not_found_on(&format_pattern(described)))
 }

@@ -19,7 +19,7 @@ use crate::operators::walk::{Hop, Walk, is_used};
 use crate::plan::PatternDirection;
 
 /// The parameters of the search; see [`crate::plan::VarLengthExpand`].
-pub(crate) struct Reach<'a> {
+pub(crate) struct ReachabilitySearch<'a> {
     pub(crate) walk: &'a Walk,
     /// 0 or 1.
     pub(crate) min: u64,
@@ -55,15 +55,15 @@ impl Visited {
     }
 }
 
-/// A search that is about to follow the relationships of `layer`, which lead to the nodes at `depth`.
-struct Rest {
+/// The nodes to expand next. Their neighbors are at `depth`.
+struct Frontier {
     visited: Visited,
     layer: Vec<NodeId>,
     depth: u64,
     ends: Vec<NodeId>,
 }
 
-impl Reach<'_> {
+impl ReachabilitySearch<'_> {
     /// Returns the reachable nodes, the nearest first.
     pub(crate) fn ends(
         &self,
@@ -72,26 +72,26 @@ impl Reach<'_> {
         context: &mut Context<'_>,
     ) -> Result<Vec<NodeId>, ExecError> {
         let mut ends = Vec::new();
-        let mut back = self.min > 0;
-        if !back {
+        let mut needs_cycle = self.min > 0;
+        if !needs_cycle {
             ends.push(from);
             if self.goal == Some(from) {
                 return Ok(ends);
             }
         }
-        let mut arrivals = FxHashMap::default();
-        arrivals.insert(from, FirstVisit { depth: 0, branch: None, last: None });
+        let mut visits = FxHashMap::default();
+        visits.insert(from, FirstVisit { depth: 0, branch: None, last: None });
         let (mut layer, mut next, mut steps) = (vec![from], Vec::new(), Vec::new());
         for depth in 1..=self.max {
-            // Arrivals are tracked only to find a cycle through the start. A large search is several times
-            // faster without them.
-            if !back && layer.len() > 2 {
+            // First visits are tracked only to find a cycle through the start. A large search is several
+            // times faster without them.
+            if !needs_cycle && layer.len() > 2 {
                 let mut visited = Visited::default();
-                arrivals.into_keys().for_each(|node| visited.insert(node));
-                return self.finish(Rest { visited, layer, depth, ends }, row, context);
+                visits.into_keys().for_each(|node| visited.insert(node));
+                return self.finish(Frontier { visited, layer, depth, ends }, row, context);
             }
             for node in layer.drain(..) {
-                let arrival = arrivals[&node];
+                let visit = visits[&node];
                 steps.clear();
                 self.walk.steps_from(node, context, &mut steps);
                 context.steps(steps.len())?;
@@ -99,22 +99,22 @@ impl Reach<'_> {
                     if !self.allows(step.relationship, row, context)? {
                         continue;
                     }
-                    let branch = arrival.branch.or(Some(step.relationship));
-                    let known = arrivals.get(&step.neighbor).copied();
-                    if known.is_none() {
+                    let branch = visit.branch.or(Some(step.relationship));
+                    let previous = visits.get(&step.neighbor).copied();
+                    if previous.is_none() {
                         context.memory.track()?;
                         let last = Some(step.relationship);
-                        arrivals.insert(step.neighbor, FirstVisit { depth, branch, last });
+                        visits.insert(step.neighbor, FirstVisit { depth, branch, last });
                         next.push(step.neighbor);
                     }
-                    let closes = back
-                        && known.is_some_and(|known| {
-                            self.closes(arrival, branch, step.relationship, step.neighbor == from, known)
+                    let closes = needs_cycle
+                        && previous.is_some_and(|previous| {
+                            self.closes(visit, branch, step.relationship, step.neighbor == from, previous)
                         });
                     if closes {
-                        back = false;
+                        needs_cycle = false;
                         ends.push(from);
-                    } else if known.is_none() {
+                    } else if previous.is_none() {
                         ends.push(step.neighbor);
                     } else {
                         continue;
@@ -135,13 +135,13 @@ impl Reach<'_> {
     /// Searches the remaining layers once cycle detection is no longer needed.
     fn finish(
         &self,
-        Rest { mut visited, mut layer, depth, mut ends }: Rest,
+        Frontier { mut visited, mut layer, depth, mut ends }: Frontier,
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<Vec<NodeId>, ExecError> {
         let mut steps = Vec::new();
         for _ in depth..=self.max {
-            let known = ends.len();
+            let previous = ends.len();
             for node in layer.drain(..) {
                 steps.clear();
                 self.walk.steps_from(node, context, &mut steps);
@@ -157,10 +157,10 @@ impl Reach<'_> {
                 }
                 context.memory.track()?;
             }
-            if ends.len() == known {
+            if ends.len() == previous {
                 break;
             }
-            layer.extend(&ends[known..]);
+            layer.extend(&ends[previous..]);
         }
         Ok(ends)
     }
@@ -181,11 +181,11 @@ impl Reach<'_> {
     /// that is not longer than `max`.
     fn closes(
         &self,
-        arrival: FirstVisit,
+        visit: FirstVisit,
         branch: Option<RelationshipId>,
         relationship: RelationshipId,
         is_start: bool,
-        known: FirstVisit,
+        previous: FirstVisit,
     ) -> bool {
         if self.walk.direction != PatternDirection::Both {
             return is_start;
@@ -193,10 +193,10 @@ impl Reach<'_> {
         let is_other = if is_start {
             // The path returns to the start. It must not do so over the relationship on
             // which it reached this node.
-            arrival.last != Some(relationship)
+            visit.last != Some(relationship)
         } else {
-            known.branch != branch
+            previous.branch != branch
         };
-        is_other && arrival.depth + known.depth < self.max
+        is_other && visit.depth + previous.depth < self.max
     }
 }

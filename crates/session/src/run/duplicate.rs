@@ -10,7 +10,7 @@ use super::statement::{Pending, Running, digest};
 use crate::failures;
 
 /// An explicit transaction that already committed.
-pub(super) struct RepeatedTransaction {
+pub(super) struct DuplicateTransaction {
     key: String,
     /// The results not yet replayed, in reverse order.
     stored_results: Vec<StoredResult>,
@@ -32,7 +32,7 @@ pub(super) fn decode_results(applied: &AppliedTransaction) -> Result<Vec<StoredR
     })
 }
 
-impl RepeatedTransaction {
+impl DuplicateTransaction {
     pub fn new(key: &str, applied: &AppliedTransaction) -> Result<Self, Failure> {
         let mut stored_results = decode_results(applied)?;
         stored_results.reverse();
@@ -43,14 +43,14 @@ impl RepeatedTransaction {
     pub fn run(&mut self, pending: &Pending) -> Result<Running, Failure> {
         let digest = digest(&pending.admitted);
         match self.stored_results.pop_if(|stored| stored.digest == digest) {
-            Some(stored) => Ok(pending.replayed(stored, self.index)),
-            None => Err(failures::key_misused(&self.key)),
+            Some(stored) => Ok(pending.replay(stored, self.index)),
+            None => Err(failures::key_reused(&self.key)),
         }
     }
 
     /// Returns the log index at which the transaction was committed. Fails if some of its statements were not
     /// resent.
     pub fn commit(&self) -> Result<LogIndex, Failure> {
-        if self.stored_results.is_empty() { Ok(self.index) } else { Err(failures::key_misused(&self.key)) }
+        if self.stored_results.is_empty() { Ok(self.index) } else { Err(failures::key_reused(&self.key)) }
     }
 }

@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::Window;
 
 /// Counters shared by the connections of one thread.
-pub(super) type SharedTally = Rc<RefCell<LoadCounters>>;
+pub(super) type SharedCounters = Rc<RefCell<LoadCounters>>;
 
 /// Per-thread counters. Except for `rows` and lost connections, they cover only the measurement window.
 pub(super) struct LoadCounters {
@@ -54,7 +54,7 @@ pub struct Latency {
     pub max_us: u64,
 }
 
-pub(super) fn shared(window: Window, duration_ms: u64) -> SharedTally {
+pub(super) fn shared(window: Window, duration_ms: u64) -> SharedCounters {
     Rc::new(RefCell::new(LoadCounters::new(window, duration_ms)))
 }
 
@@ -91,7 +91,7 @@ impl LoadCounters {
         }
     }
 
-    /// Counts requests that the server has ignored because an earlier one failed.
+    /// Counts requests that the server ignored after an earlier failure.
     pub fn ignored(&mut self, count: u64, now: Instant) {
         if count > 0 && self.counts(now) {
             *self.errors.entry("ignored after a failure".to_owned()).or_default() += count;
@@ -104,7 +104,7 @@ impl LoadCounters {
     }
 
     /// Takes the counters, leaving `shared` empty.
-    pub fn take_from(shared: &SharedTally) -> LoadCounters {
+    pub fn take_from(shared: &SharedCounters) -> LoadCounters {
         let empty = LoadCounters::new(shared.borrow().window, 0);
         shared.replace(empty)
     }
@@ -125,27 +125,30 @@ impl LoadCounters {
 
     /// Computes the report from the counts of all threads. `is_counted` means that the number of requests was
     /// limited, so the load may have ended before `duration` was over.
-    pub fn report(tallies: Vec<LoadCounters>, mut duration: Duration, is_counted: bool) -> Report {
-        let took = tallies.iter().filter_map(|tally| Some(tally.last_response? - tally.window.from)).max();
-        if let Some(took) = took.filter(|_| is_counted) {
-            duration = took;
+    pub fn report(per_thread: Vec<LoadCounters>, mut duration: Duration, is_counted: bool) -> Report {
+        let elapsed = per_thread
+            .iter()
+            .filter_map(|counters| Some(counters.last_response? - counters.window.from))
+            .max();
+        if let Some(elapsed) = elapsed.filter(|_| is_counted) {
+            duration = elapsed;
         }
         let mut latency_us = histogram();
         let mut errors = BTreeMap::new();
         let mut per_second = Vec::new();
-        for tally in &tallies {
+        for counters in &per_thread {
             // Adding cannot fail, because both histograms have the same bounds.
-            let _ = latency_us.add(&tally.latency_us);
-            for (code, count) in &tally.errors {
+            let _ = latency_us.add(&counters.latency_us);
+            for (code, count) in &counters.errors {
                 *errors.entry(code.clone()).or_default() += count;
             }
-            per_second.resize(tally.per_second.len(), 0);
-            for (all, count) in per_second.iter_mut().zip(&tally.per_second) {
+            per_second.resize(counters.per_second.len(), 0);
+            for (all, count) in per_second.iter_mut().zip(&counters.per_second) {
                 *all += count;
             }
         }
-        let sum = |field: fn(&LoadCounters) -> u64| tallies.iter().map(field).sum::<u64>();
-        let operations = sum(|tally| tally.operations);
+        let sum = |field: fn(&LoadCounters) -> u64| per_thread.iter().map(field).sum::<u64>();
+        let operations = sum(|counters| counters.operations);
         let quantile = |quantile| latency_us.value_at_quantile(quantile);
         Report {
             operations,
@@ -159,11 +162,11 @@ impl LoadCounters {
                 p999_us: quantile(0.999),
                 max_us: latency_us.max(),
             },
-            rows: sum(|tally| tally.rows),
+            rows: sum(|counters| counters.rows),
             errors,
-            connections_lost: sum(|tally| tally.connections_lost),
+            connections_lost: sum(|counters| counters.connections_lost),
             per_second,
-            cpu_us_per_operation: sum(|tally| tally.cpu_ns) as f64 / 1000.0 / operations.max(1) as f64,
+            cpu_us_per_operation: sum(|counters| counters.cpu_ns) as f64 / 1000.0 / operations.max(1) as f64,
         }
     }
 }

@@ -7,7 +7,7 @@ use super::config::{ConnectionError, ServerConfig};
 use super::input::discard;
 use super::web_socket::{self, AnyStream, WebSocket};
 use crate::handshake::{
-    Choice, ClientKind, MAGIC, MANIFEST, NO_VERSION, TLS_ALERT, Varint, choose, chosen, confirmation,
+    Choice, ClientKind, MAGIC, MANIFEST, NO_VERSION, TLS_ALERT, Varint, choose, confirmation, decode_choice,
     detect_protocol,
 };
 use crate::limits::{LINGER_BYTES_MAX, LINGER_TIME_MAX};
@@ -115,12 +115,12 @@ where
     stream.read_exact(&mut choice).await?;
     let mut capabilities = Varint::default();
     while capabilities.push(stream.read_u8().await?).map_err(ConnectionError::Handshake)?.is_none() {}
-    let version = chosen(choice).ok_or(ConnectionError::NoCommonVersion)?;
+    let version = decode_choice(choice).ok_or(ConnectionError::NoCommonVersion)?;
     Ok(Negotiated { version, by_manifest: true })
 }
 
-/// Tells a client of another protocol that this is a Bolt port. If this fails, it is only logged, because the
-/// connection ends anyway.
+/// Sends a wrong-port error to a non-Bolt client. Errors are only logged, because the connection closes
+/// anyway.
 async fn reject_protocol<W: AsyncWrite + Unpin>(
     other_protocol: ClientKind,
     writer: &mut W,

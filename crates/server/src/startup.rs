@@ -15,40 +15,40 @@ use samyama_session::node::lifecycle::Lifecycle;
 
 const LOG_INTERVAL: Duration = Duration::from_secs(3);
 /// Startup aborts when less than this percentage of the machine's or container's memory is free.
-const LEFT_PERCENT: u64 = 10;
+const FREE_PERCENT_MIN: u64 = 10;
 /// This much free memory always suffices, so that a small graph can load on a busy machine.
-const LEFT_BYTES_ENOUGH: u64 = 256 * MIB;
+const FREE_BYTES_SUFFICIENT: u64 = 256 * MIB;
 /// Applying an entry of the log takes up to this many times its size: the entry, what it contains, and the graph.
 const MEMORY_PER_ENTRY_BYTE: u64 = 4;
 const MIB: u64 = 1 << 20;
 
 /// A startup in progress.
-pub struct Starting {
+pub struct Startup {
     pub memory: Arc<MemoryManager>,
     pub node: Arc<Lifecycle>,
     /// None until the data directory is open.
     progress: OnceLock<Arc<StartupProgress>>,
-    began: Instant,
+    started: Instant,
     /// The number of progress messages logged.
     lines: AtomicU32,
     /// Why startup was aborted.
     rejection: Arc<OnceLock<String>>,
 }
 
-impl Starting {
+impl Startup {
     pub fn new(memory: Arc<MemoryManager>, node: Arc<Lifecycle>) -> Self {
         Self {
             memory,
             node,
             progress: OnceLock::new(),
-            began: Instant::now(),
+            started: Instant::now(),
             lines: AtomicU32::new(0),
             rejection: Arc::default(),
         }
     }
 
     /// Starts monitoring snapshot and log loading, and aborts if memory runs out.
-    pub fn follow(&self, progress: &Arc<StartupProgress>) {
+    pub fn watch(&self, progress: &Arc<StartupProgress>) {
         let (rejection, memory) = (Arc::clone(&self.rejection), Arc::clone(&self.memory));
         let initial_bytes = memory.stats().used_bytes;
         progress.guard(Some(Box::new(move |state, next_bytes| {
@@ -66,8 +66,8 @@ impl Starting {
     }
 
     fn state(&self) -> StartupState {
-        let opens = StartupState { step: StartupStep::Open, done: 0, total: 0, snapshot_bytes_left: 0 };
-        self.progress.get().map_or(opens, |progress| progress.state())
+        let opening = StartupState { step: StartupStep::Open, done: 0, total: 0, snapshot_bytes_left: 0 };
+        self.progress.get().map_or(opening, |progress| progress.state())
     }
 
     /// Returns the current step's progress as a percentage.
@@ -95,7 +95,7 @@ impl Starting {
 
     /// Logs progress if a message is due.
     pub fn log_progress(&self) {
-        if self.began.elapsed() >= LOG_INTERVAL * (self.lines.load(Ordering::Relaxed) + 1) {
+        if self.started.elapsed() >= LOG_INTERVAL * (self.lines.load(Ordering::Relaxed) + 1) {
             self.lines.fetch_add(1, Ordering::Relaxed);
             tracing::info!("the node is starting: {}", self.describe());
         }
@@ -104,10 +104,10 @@ impl Starting {
 
 /// Returns whether too little memory is left to continue.
 fn is_memory_low(limit: &MemoryLimit, state: StartupState, next_bytes: u64) -> bool {
-    let least = (limit.bytes / 100 * LEFT_PERCENT).min(LEFT_BYTES_ENOUGH);
+    let min = (limit.bytes / 100 * FREE_PERCENT_MIN).min(FREE_BYTES_SUFFICIENT);
     let next = if state.step == StartupStep::ReplayLog { next_bytes * MEMORY_PER_ENTRY_BYTE } else { 0 };
     // A graph takes more memory than its snapshot takes on disk.
-    limit.left_bytes < (least + next).max(state.snapshot_bytes_left)
+    limit.available_bytes < (min + next).max(state.snapshot_bytes_left)
 }
 
 fn percent(StartupState { done, total, .. }: StartupState) -> u64 {
@@ -134,9 +134,9 @@ fn too_large(state: StartupState, limit: &MemoryLimit, used_bytes: u64, initial_
     let needed = match state.step {
         // Memory grows in proportion to progress only while loading the snapshot.
         StartupStep::ReadSnapshot if state.done > 0 => {
-            let whole = u128::from(grown) * u128::from(state.total) / u128::from(state.done);
+            let total = u128::from(grown) * u128::from(state.total) / u128::from(state.done);
             // The node needs a fifth of the machine's memory beyond the graph.
-            let bytes = (initial_bytes + whole as u64) / 4 * 5;
+            let bytes = (initial_bytes + total as u64) / 4 * 5;
             format!("about {} MiB", bytes / MIB)
         }
         _ => format!("more than {} MiB", (limit.bytes + state.snapshot_bytes_left) / MIB),
@@ -146,7 +146,7 @@ fn too_large(state: StartupState, limit: &MemoryLimit, used_bytes: u64, initial_
          MiB when startup was aborted ({}). Give it {needed}, and restart the node. No data was lost",
         limit.name,
         limit.bytes / MIB,
-        limit.left_bytes / MIB,
+        limit.available_bytes / MIB,
         used_bytes / MIB,
         describe(state),
     )
@@ -164,7 +164,7 @@ mod tests {
             total: 200 * MIB,
             snapshot_bytes_left: 0,
         };
-        let limit = MemoryLimit { name: "the cgroup /x".into(), bytes: 400 * MIB, left_bytes: 10 * MIB };
+        let limit = MemoryLimit { name: "the cgroup /x".into(), bytes: 400 * MIB, available_bytes: 10 * MIB };
         let text = too_large(state, &limit, 390 * MIB, 90 * MIB);
         for part in ["the cgroup /x has 400 MiB", "10 MiB are left", "used 390 MiB", "25 % (50 of 200 MiB)"] {
             assert!(text.contains(part), "{text}");

@@ -6,13 +6,13 @@ use samyama_replica::state::ReplicaState;
 
 /// The last archived transaction and when it was first reported.
 #[derive(Default)]
-pub struct Archived(Mutex<Option<(u64, u64)>>);
+pub struct ArchiveProgress(Mutex<Option<(u64, u64)>>);
 
-impl Archived {
+impl ArchiveProgress {
     pub fn record(&self, number: u64) {
-        let mut known = self.0.lock();
-        if known.is_none_or(|(before, _)| before != number) {
-            *known = Some((number, microseconds(now_ns())));
+        let mut last = self.0.lock();
+        if last.is_none_or(|(before, _)| before != number) {
+            *last = Some((number, microseconds(now_ns())));
         }
     }
 

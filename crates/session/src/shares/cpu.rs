@@ -35,11 +35,11 @@ thread_local! {
     static CHARGED: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) };
 }
 
-/// The users that share the cores of a node.
-pub(super) struct Processor {
+/// CPU throttling state for a node's users.
+pub(super) struct CpuThrottle {
     cores: u32,
     /// The origin of all times in milliseconds.
-    began: Instant,
+    started: Instant,
     users: Mutex<HashMap<Arc<str>, Weak<UserClock>>>,
     /// The user who was active last.
     latest: Mutex<Option<Arc<UserClock>>>,
@@ -54,18 +54,18 @@ struct UserClock {
 
 struct ClockTimes {
     /// The time by which the user's share covers all time used so far.
-    paid_at: Instant,
+    virtual_time: Instant,
     /// The earliest start of the next statement that has to wait.
     next_start: Instant,
-    /// The moving average of what a run of a statement adds to `paid_at`.
+    /// The moving average of what a run of a statement adds to `virtual_time`.
     mean_cost: Duration,
 }
 
-impl Default for Processor {
+impl Default for CpuThrottle {
     fn default() -> Self {
         Self {
             cores: std::thread::available_parallelism().map_or(1, |cores| cores.get() as u32),
-            began: Instant::now(),
+            started: Instant::now(),
             users: Mutex::default(),
             latest: Mutex::default(),
             contended_until_ms: AtomicU64::new(0),
@@ -73,11 +73,15 @@ impl Default for Processor {
     }
 }
 
-impl Processor {
-    fn clock_of(&self, user: &Arc<str>) -> Arc<UserClock> {
+impl CpuThrottle {
+    fn user_clock(&self, user: &Arc<str>) -> Arc<UserClock> {
         let mut users = self.users.lock();
         users.get(user).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let times = ClockTimes { paid_at: self.began, next_start: self.began, mean_cost: Duration::ZERO };
+            let times = ClockTimes {
+                virtual_time: self.started,
+                next_start: self.started,
+                mean_cost: Duration::ZERO,
+            };
             let clock = Arc::new(UserClock { active_at_ms: AtomicU64::new(0), times: Mutex::new(times) });
             users.retain(|_, clock| clock.strong_count() > 0);
             users.insert(Arc::clone(user), Arc::downgrade(&clock));
@@ -87,7 +91,7 @@ impl Processor {
 
     /// Records a user's activity. Returns whether another user is also active.
     fn record_activity(&self, clock: &Arc<UserClock>, now: Instant) -> bool {
-        let now_ms = now.duration_since(self.began).as_millis() as u64;
+        let now_ms = now.duration_since(self.started).as_millis() as u64;
         if now_ms >= clock.active_at_ms.load(Ordering::Relaxed) + ACTIVITY_INTERVAL_MS {
             clock.active_at_ms.store(now_ms, Ordering::Relaxed);
             if let Some(other) =
@@ -119,7 +123,7 @@ impl TenantScheduler {
         Arc::new(Self {
             shares: Arc::clone(shares),
             tenant: Arc::clone(tenant),
-            clock: user.map(|user| shares.processor.clock_of(user)),
+            clock: user.map(|user| shares.cpu.user_clock(user)),
             percent: if tenant.is_administrator { 100 } else { *percent as u32 },
         })
     }
@@ -130,7 +134,7 @@ impl TenantScheduler {
         let clock = self.clock.as_ref().filter(|_| self.percent < 100)?;
         let now = Instant::now();
         let mut times = clock.times.lock();
-        let start = times.paid_at.checked_sub(BURST)?.max(times.next_start);
+        let start = times.virtual_time.checked_sub(BURST)?.max(times.next_start);
         (start > now).then(|| {
             times.next_start = (start + times.mean_cost).min(now + DEBT_MAX);
             start
@@ -138,9 +142,9 @@ impl TenantScheduler {
     }
 
     /// Records activity. Returns the current time if the user is being throttled.
-    fn limited_now(&self) -> Option<Instant> {
+    fn throttled_at(&self) -> Option<Instant> {
         let (clock, now) = (self.clock.as_ref()?, Instant::now());
-        (self.shares.processor.record_activity(clock, now) && self.percent < 100).then_some(now)
+        (self.shares.cpu.record_activity(clock, now) && self.percent < 100).then_some(now)
     }
 
     /// Charges the time of this thread since `CHARGED`. Returns how far the user's clock is ahead.
@@ -149,11 +153,11 @@ impl TenantScheduler {
         let (Some(clock), Some((since, before))) = (&self.clock, CHARGED.replace(Some((now, used)))) else {
             return Duration::ZERO;
         };
-        let cost = used.saturating_sub(before) * 100 / (self.percent * self.shares.processor.cores);
+        let cost = used.saturating_sub(before) * 100 / (self.percent * self.shares.cpu.cores);
         let mut times = clock.times.lock();
-        times.paid_at = (times.paid_at.max(since) + cost).min(now + DEBT_MAX);
+        times.virtual_time = (times.virtual_time.max(since) + cost).min(now + DEBT_MAX);
         times.mean_cost = (7 * times.mean_cost + cost) / 8;
-        times.paid_at.saturating_duration_since(now)
+        times.virtual_time.saturating_duration_since(now)
     }
 }
 
@@ -163,11 +167,11 @@ fn thread_time() -> Duration {
 
 impl Scheduler for TenantScheduler {
     fn begin_run(&self) {
-        CHARGED.set(self.limited_now().map(|now| (now, thread_time())));
+        CHARGED.set(self.throttled_at().map(|now| (now, thread_time())));
     }
 
     fn checkpoint(&self) -> Duration {
-        match (self.limited_now(), CHARGED.get()) {
+        match (self.throttled_at(), CHARGED.get()) {
             (None, _) => CHARGED.set(None),
             // A write passes through several threads, and none of them should wait for the end of this slice.
             (Some(now), Some((since, _))) if now < since + TIME_SLICE => std::thread::yield_now(),

@@ -16,14 +16,14 @@ use samyama_session::controller::run_command;
 use samyama_session::limits::PASSWORD_CHARACTERS_MIN;
 use samyama_session::node::NodeContext;
 
-/// The name that Neo4j gives its first user.
+/// Neo4j's default user name.
 const NAME: &str = "neo4j";
 /// The environment variable with the initial password.
 const VARIABLE: &str = "SAMYAMA_INITIAL_PASSWORD";
 const GENERATED_BYTES: usize = 15;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-struct FirstPassword {
+struct InitialPassword {
     hash: Arc<str>,
     /// The generated password to print, if any. Others may see the output, so the user must change it.
     generated: Option<Arc<str>>,
@@ -31,12 +31,12 @@ struct FirstPassword {
 
 /// Creates the initial user once this node is the leader, and returns when a user exists. The password comes
 /// from `file` if set, then from the environment, and is otherwise generated and printed.
-pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
+pub async fn ensure_initial_user(node_context: Arc<NodeContext>, file: String) {
     let (mut prepared, mut last_error) = (None, String::new());
     let mut changes = node_context.shared_catalog().changes();
     while node_context.catalog().users.is_empty() {
-        let leads = node_context.system().raft.current_leader() == Some(node_context.settings.node);
-        if leads && prepared.is_none() {
+        let is_leader = node_context.system().raft.current_leader() == Some(node_context.settings.node);
+        if is_leader && prepared.is_none() {
             match prepare(&node_context, &file).await {
                 Ok(ready) => prepared = Some(ready),
                 Err(error) if error.to_string() == last_error => {}
@@ -48,7 +48,7 @@ pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
                 }
             }
         }
-        if let Some(FirstPassword { hash, generated }) = prepared.as_ref().filter(|_| leads) {
+        if let Some(InitialPassword { hash, generated }) = prepared.as_ref().filter(|_| is_leader) {
             let arguments = vec![NAME.into(), Value::String(Arc::clone(hash)), generated.is_some().into()];
             if let Err(reason) = run_command(&node_context, "admin.createFirstUser", arguments).await {
                 tracing::debug!("the initial user could not be created yet: {reason}");
@@ -58,7 +58,7 @@ pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
     }
     // Another node may have created the user with a different password.
     let stored = node_context.catalog().users.get(NAME).and_then(|user| user.password.clone());
-    let Some(FirstPassword { generated, .. }) = prepared.filter(|own| Some(&own.hash) == stored.as_ref())
+    let Some(InitialPassword { generated, .. }) = prepared.filter(|ours| Some(&ours.hash) == stored.as_ref())
     else {
         return;
     };
@@ -76,13 +76,14 @@ pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
     }
 }
 
-async fn prepare(node_context: &NodeContext, file: &str) -> io::Result<FirstPassword> {
-    let given = configured_password(file, std::env::var(VARIABLE).ok())?;
-    let is_generated = given.is_none();
-    let password: Arc<str> =
-        given.unwrap_or_else(|| URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; GENERATED_BYTES]>())).into();
+async fn prepare(node_context: &NodeContext, file: &str) -> io::Result<InitialPassword> {
+    let configured = configured_password(file, std::env::var(VARIABLE).ok())?;
+    let is_generated = configured.is_none();
+    let password: Arc<str> = configured
+        .unwrap_or_else(|| URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; GENERATED_BYTES]>()))
+        .into();
     let hash = node_context.security.passwords.hash(&password).await.map_err(io::Error::other)?;
-    Ok(FirstPassword { hash, generated: is_generated.then_some(password) })
+    Ok(InitialPassword { hash, generated: is_generated.then_some(password) })
 }
 
 /// Returns the operator-supplied password, if any.
@@ -111,20 +112,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_password_comes_from_the_file_or_else_from_the_environment() {
+    fn the_password_file_overrides_the_environment() {
         let directory = tempfile::tempdir().expect("create a temporary directory");
         let path = directory.path().join("password");
-        std::fs::write(&path, "of the file\n").expect("write the file");
+        std::fs::write(&path, "from the file\n").expect("write the file");
         let file = path.to_str().expect("valid UTF-8");
-        let given =
+        let configured =
             |file: &str, variable: Option<&str>| configured_password(file, variable.map(str::to_owned));
-        assert_eq!(given(file, Some("of the variable")).ok().flatten().as_deref(), Some("of the file"));
-        assert_eq!(given("", Some("of the variable")).ok().flatten().as_deref(), Some("of the variable"));
-        assert_eq!(given("", None).ok().flatten(), None);
+        assert_eq!(
+            configured(file, Some("from the variable")).ok().flatten().as_deref(),
+            Some("from the file")
+        );
+        assert_eq!(
+            configured("", Some("from the variable")).ok().flatten().as_deref(),
+            Some("from the variable")
+        );
+        assert_eq!(configured("", None).ok().flatten(), None);
         for (file, variable, named) in
             [("/nowhere", None, "initial_password_file"), ("", Some("short"), VARIABLE)]
         {
-            let error = given(file, variable).expect_err("invalid input").to_string();
+            let error = configured(file, variable).expect_err("invalid input").to_string();
             assert!(error.contains(named), "{error}");
         }
     }

@@ -7,31 +7,31 @@
 use std::sync::Arc;
 
 use samyama_base::address::{host_of, ip_address, is_loopback};
-use samyama_bolt::PagePolicy;
+use samyama_bolt::OriginPolicy;
 use samyama_session::node::NodeContext;
 
 /// The wildcard in `security.web_origins`.
 const ALL: &str = "*";
 
 /// The origin policy for Bolt over WebSocket.
-pub struct WebPages {
+pub struct OriginAllowlist {
     /// `security.web_origins`.
     allowed: Vec<String>,
     node_context: Arc<NodeContext>,
 }
 
-impl WebPages {
+impl OriginAllowlist {
     pub fn new(allowed: Vec<String>, node_context: Arc<NodeContext>) -> Self {
         Self { allowed, node_context }
     }
 
     /// Returns true if the page was served by a member of this cluster, or by another program on the same host.
-    fn is_own(&self, origin: &str, host: &str) -> bool {
+    fn is_same_origin(&self, origin: &str, host: &str) -> bool {
         let status = self.node_context.system().raft.status();
         let addresses = || status.members.iter().map(|member| &member.address).chain([&status.address]);
         // With DNS rebinding, an attacker's pages would otherwise appear to come from the same host.
-        let is_rebound =
-            !addresses().any(|address| is_own_name(host, &address.http) || is_own_name(host, &address.bolt));
+        let is_rebound = !addresses()
+            .any(|address| is_local_host(host, &address.http) || is_local_host(host, &address.bolt));
         let Some((_, site)) = origin.split_once("://").filter(|_| !is_rebound) else { return false };
         let is_same = |other: &str| !other.is_empty() && host_of(site).eq_ignore_ascii_case(host_of(other));
         is_same(host)
@@ -44,10 +44,10 @@ impl WebPages {
     }
 }
 
-impl PagePolicy for WebPages {
+impl OriginPolicy for OriginAllowlist {
     fn rejection(&self, origin: &str, host: &str) -> Option<String> {
         let is_allowed = |allowed: &String| allowed == ALL || allowed.eq_ignore_ascii_case(origin);
-        if self.allowed.iter().any(is_allowed) || self.is_own(origin, host) {
+        if self.allowed.iter().any(is_allowed) || self.is_same_origin(origin, host) {
             return None;
         }
         // A page can do nothing without a password, and browsers do not supply one automatically.
@@ -60,7 +60,7 @@ impl PagePolicy for WebPages {
 }
 
 /// Returns true if a Host header names this node: by an IP address, as localhost, or by its advertised name.
-pub fn is_own_name(named: &str, advertised: &str) -> bool {
+pub fn is_local_host(named: &str, advertised: &str) -> bool {
     let host = host_of(named);
     ip_address(host).is_some()
         || host.eq_ignore_ascii_case("localhost")
@@ -73,16 +73,16 @@ mod tests {
 
     #[test]
     fn ip_addresses_localhost_and_the_advertised_name_are_accepted() {
-        for own in
+        for host in
             ["127.0.0.1:7474", "[::1]:7474", "localhost", "LOCALHOST:1", "db1.internal:7474", "10.0.0.1"]
         {
-            assert!(is_own_name(own, "db1.internal:7474"), "{own}");
+            assert!(is_local_host(host, "db1.internal:7474"), "{host}");
         }
         for other in
             ["", "evil.example", "evil.example:7474", "db1.internal.evil.example:7474", "localhost.evil:1"]
         {
-            assert!(!is_own_name(other, "db1.internal:7474"), "{other}");
+            assert!(!is_local_host(other, "db1.internal:7474"), "{other}");
         }
-        assert!(!is_own_name("", ""), "an empty name never matches");
+        assert!(!is_local_host("", ""), "an empty name never matches");
     }
 }
