@@ -69,7 +69,6 @@ pub struct Topology<'a> {
     pub weights: Option<&'a [f64]>,
 }
 
-/// A [`Topology`] that owns its arrays.
 pub struct OwnedTopology {
     pub adjacency: Adjacency,
     pub weights: Option<Vec<f64>>,

@@ -31,7 +31,6 @@ const CELL_BYTES: usize = 48;
 
 type BuiltArray = Result<ArrayRef, ConversionError>;
 
-/// The cells of one column.
 #[derive(Clone, Copy)]
 struct Cells<'a>(&'a ColumnType, &'a [&'a Value]);
 

@@ -5,7 +5,6 @@
 //! while results are open is rejected, as specified: a statement starts with its first PULL, so such a commit
 //! would acknowledge a statement that never ran.
 
-/// The state of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConnectionState {
     /// The handshake is done. The server waits for HELLO.
@@ -42,7 +41,6 @@ impl ConnectionState {
     }
 }
 
-/// The kind of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestKind {
     Hello,
@@ -119,7 +117,6 @@ pub enum Disposition {
     Reject,
 }
 
-/// Returns how a request is handled in a state.
 pub fn disposition(state: ConnectionState, kind: RequestKind) -> Disposition {
     use ConnectionState::*;
     use RequestKind::*;

@@ -5,7 +5,6 @@
 
 use std::fmt;
 
-/// A version of the Bolt protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
     pub major: u8,

@@ -18,7 +18,6 @@ impl Batch {
         &self.values[row * self.width..(row + 1) * self.width]
     }
 
-    /// Returns copies of all rows.
     pub fn to_rows(&self) -> impl Iterator<Item = Vec<Value>> {
         (0..self.rows).map(|row| self.row(row).to_vec())
     }

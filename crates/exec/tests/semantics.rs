@@ -112,7 +112,6 @@ proptest! {
         }
     }
 
-    /// Durations round-trip through strings.
     #[test]
     fn durations_round_trip_through_strings(months in any::<i32>(), days in any::<i32>(), seconds in any::<i32>(), ns in 0..1_000_000_000_i32) {
         let duration = Duration { months: months.into(), days: days.into(), seconds: seconds.into(), nanoseconds: ns };

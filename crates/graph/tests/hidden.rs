@@ -16,7 +16,6 @@ const NAMES: [&str; 3] = ["A", "B", "C"];
 struct Random(u64);
 
 impl Random {
-    /// Returns a number below `end`.
     fn below(&mut self, end: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;

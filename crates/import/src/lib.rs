@@ -28,7 +28,6 @@ pub struct EncodedRows<'a> {
     pub properties: Vec<(KeyId, Column<'a>)>,
 }
 
-/// A column of node keys.
 pub struct KeyColumn<'a> {
     /// The number of the ID space. Equal values in different spaces are different keys.
     pub space: usize,

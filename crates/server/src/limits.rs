@@ -19,7 +19,6 @@ pub const START_POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a draining node checks whether its clients have finished.
 pub const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// The timeout for a leadership transfer.
 pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a stopping node waits for statement threads.
 pub const THREAD_EXIT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -61,7 +61,6 @@ use crate::startup::Startup;
 use crate::statements::{MeteredBackend, SlowLog, StatementMetrics};
 use crate::{files, listen, logging};
 
-/// A running node.
 pub struct Node {
     node_context: Arc<NodeContext>,
     backend: Arc<SessionFactory>,
@@ -411,7 +410,6 @@ async fn bind(setting: &str, address: &str) -> io::Result<Option<TcpListener>> {
     })
 }
 
-/// The log of `system`.
 struct SystemLog {
     consensus: Consensus,
     /// State shared by all Raft groups. None for an in-memory node.

@@ -22,7 +22,6 @@ const FREE_BYTES_SUFFICIENT: u64 = 256 * MIB;
 const MEMORY_PER_ENTRY_BYTE: u64 = 4;
 const MIB: u64 = 1 << 20;
 
-/// A startup in progress.
 pub struct Startup {
     pub memory: Arc<MemoryManager>,
     pub node: Arc<Lifecycle>,

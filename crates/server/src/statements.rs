@@ -121,7 +121,6 @@ impl MeteredBackend {
     }
 }
 
-/// The backend of one connection.
 pub struct ConnectionBackend {
     pub shared: Arc<MeteredBackend>,
     pub connection: Arc<ClientConnection>,

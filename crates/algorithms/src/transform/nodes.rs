@@ -74,7 +74,6 @@ input! {
     }
 }
 
-/// Returns the list of labels of each node.
 pub fn label_lists(input: LabelLists<'_>) -> Array {
     let mut lists = vec![Vec::new(); input.count];
     for (name, positions) in input.labels {

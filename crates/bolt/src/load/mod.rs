@@ -79,7 +79,6 @@ fn thread_panicked() -> LoadError {
     LoadError::Io(io::Error::other("a thread of the load generator panicked"))
 }
 
-/// Runs the connections of one thread.
 fn run_thread<C: Connect>(
     spec: &Spec,
     connect: &C,

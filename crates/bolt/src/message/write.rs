@@ -76,7 +76,6 @@ impl<'a> Summary<'a> {
     }
 }
 
-/// Appends a RUN message.
 pub(crate) fn write_request_run(
     out: &mut Vec<u8>,
     memory: &mut OutputMemory,

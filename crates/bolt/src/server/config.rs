@@ -57,7 +57,6 @@ pub trait OriginPolicy: Send + Sync {
     fn rejection(&self, origin: &str, host: &str) -> Option<String>;
 }
 
-/// Rejects all origins.
 struct DenyAllOrigins;
 
 impl OriginPolicy for DenyAllOrigins {

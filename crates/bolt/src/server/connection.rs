@@ -139,7 +139,6 @@ pub(super) struct Connection<S, B: Backend> {
     pub announced: usize,
     /// The notification filter from HELLO.
     pub filter: NotificationFilter,
-    /// The notification filter of the running transaction.
     pub transaction_filter: NotificationFilter,
     pub status_cache: StatusCache,
     /// Whether the client has ever authenticated.
@@ -148,7 +147,6 @@ pub(super) struct Connection<S, B: Backend> {
     authentication_deadline: Instant,
 }
 
-/// The result of a request.
 pub(super) enum RequestOutcome {
     Success,
     /// FAILURE was sent and the session is in the failed state.

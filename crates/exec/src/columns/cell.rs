@@ -14,7 +14,6 @@ use crate::expression::value_bytes;
 
 /// The sentinel for a missing row.
 pub(super) const NONE: u32 = u32::MAX;
-/// The sentinel for null in an id column.
 pub(super) const NULL_ID: u64 = IDS_MAX;
 
 /// A value of one of the first seven types is never `Other`.

@@ -63,7 +63,6 @@ impl<'a> ChunkColumn<'a> {
         self.cell(row).to_value()
     }
 
-    /// Returns the values of a column that has this many rows.
     pub(super) fn into_values(self, rows: usize) -> Vec<Value> {
         match self {
             ChunkColumn::Values(values) => values,

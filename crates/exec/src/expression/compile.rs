@@ -12,7 +12,6 @@ use crate::{ExecError, Parameters};
 pub type SubplanBinder<'b> =
     dyn FnMut(SubplanKind, &Arc<Operator>, Option<u32>, &mut TokenCache) -> Result<usize, ExecError> + 'b;
 
-/// Compiles the expressions of one execution.
 pub struct Compiler<'b> {
     pub tokens: &'b mut TokenCache,
     pub parameters: &'b Parameters,

@@ -28,12 +28,10 @@ impl Expression {
         logic::is_true(&self.0.evaluate(row, context)?)
     }
 
-    /// Returns the value, if the expression is a constant.
     pub fn constant(&self) -> Option<&Value> {
         if let ExpressionNode::Constant(value) = &self.0 { Some(value) } else { None }
     }
 
-    /// Returns the slot, if the expression is only a slot.
     pub fn slot(&self) -> Option<usize> {
         if let ExpressionNode::Slot(slot) = self.0 { Some(slot) } else { None }
     }

@@ -135,7 +135,6 @@ impl<'a> Memory<'a> {
         std::mem::replace(&mut self.running, operator)
     }
 
-    /// Returns an operator's peak memory.
     pub fn operator_peak_bytes(&self, operator: usize) -> usize {
         self.operators.get(operator).map_or(0, |usage| usage.peak_bytes)
     }

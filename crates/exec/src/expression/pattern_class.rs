@@ -6,7 +6,6 @@
 
 use super::pattern::{Flags, Translator, literal};
 
-/// One member of a class.
 pub(super) enum ClassItem {
     Character(char),
     /// Several characters, in the notation that `regex` uses inside brackets.

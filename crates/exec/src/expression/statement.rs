@@ -75,7 +75,6 @@ impl Statement<'_> {
 /// fails at the end unless it also deletes the relationship explicitly.
 pub(crate) struct Dangling {
     pub ends: RelationshipEnds,
-    /// The deleted end node.
     pub deleted: NodeId,
     /// A variable may still hold the relationship, and the query can then read these properties.
     pub properties: Vec<(KeyId, Value)>,

@@ -96,7 +96,6 @@ pub trait InnerTransactions: Send + Sync {
     fn commit(&self, query: CompiledText) -> Result<InnerOutcome, ExecError>;
 }
 
-/// The outcome of an inner transaction.
 #[derive(Clone, Debug)]
 pub enum InnerOutcome {
     Committed {

@@ -166,7 +166,6 @@ impl Reader {
     }
 }
 
-/// A field terminator.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FieldEnd {
     Field,

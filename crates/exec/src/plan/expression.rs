@@ -186,7 +186,6 @@ pub enum QuantifierKind {
     Single,
 }
 
-/// What a subplan returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SubplanKind {

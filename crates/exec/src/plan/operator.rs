@@ -90,7 +90,6 @@ impl Operator {
         self.children().into_iter().fold(deepest, |deepest, child| deepest.max(child.levels())) + 1
     }
 
-    /// Returns the height of this subtree.
     pub(super) fn height(&self) -> usize {
         // `describe` shows more than two children as a chain of pairs, in which the first two are deepest.
         let children = self.children();

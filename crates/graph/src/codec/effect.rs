@@ -8,7 +8,6 @@ use super::value::{decode_value, encode_value};
 use crate::store::properties::PropertyStore;
 use crate::{Effect, KeyId, LabelId, NodeId, RelationshipId, TypeId, Value};
 
-/// Appends one effect to `out`.
 pub fn encode_effect(effect: &Effect, out: &mut Vec<u8>) {
     match effect {
         Effect::CreateToken { kind, id, name } => {

@@ -16,7 +16,6 @@ use crate::{
 /// A list of at least this many floats, such as an embedding, is stored as f32 if that is lossless.
 const SINGLES_MIN: usize = 8;
 
-/// Appends one value to `out`.
 pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
     match value {
         Value::Null => out.push(0),

@@ -40,7 +40,6 @@ pub struct Posting<'a> {
     at: usize,
 }
 
-/// Collects the postings of one block.
 #[derive(Default)]
 pub(crate) struct BlockWriter {
     id_high: u32,

@@ -53,15 +53,11 @@ pub struct Graph {
     pub(crate) nodes: Nodes,
     /// Relationship records by relationship id.
     pub(crate) relationships: Relationships,
-    /// The properties of the nodes that exist.
     pub(crate) node_properties: PropertyStore,
-    /// The properties of the relationships that exist.
     pub(crate) relationship_properties: PropertyStore,
     /// The relationships at each node, indexed by direction.
     pub(crate) sides: [Adjacency; 2],
-    /// The ids of all nodes that exist.
     pub(crate) all_nodes: IdSet,
-    /// The ids of all relationships that exist.
     pub(crate) all_relationships: IdSet,
     /// The nodes with each label, by label id.
     pub(crate) by_label: Vector<IdSet>,
@@ -71,7 +67,6 @@ pub struct Graph {
     pub(crate) pattern_counts: PatternCounts,
     /// All indexes. Their numbers in the collection are their ids.
     pub(crate) indexes: SchemaCatalog<Index>,
-    /// The content of the vector indexes.
     pub(crate) vectors: crate::graph::vector::VectorIndexes,
     pub(crate) builds: builds::SchemaBuilds,
     /// All constraints, including those that own an index.

@@ -205,7 +205,6 @@ fn check_entity_bytes(bytes: u64) -> Result<(), ApplyError> {
     if bytes > ENTITY_BYTES_MAX { Err(ApplyError::EntityTooLarge { bytes }) } else { Ok(()) }
 }
 
-/// Returns the size of a property value.
 pub(super) fn property_bytes<'a>(value: impl Into<ValueRef<'a>>) -> u64 {
     VALUE_BYTES
         + match value.into() {

@@ -58,7 +58,6 @@ pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) 
 pub(crate) struct Index {
     pub(crate) definition: IndexDefinition,
     pub(crate) entries: Entries,
-    /// The number of entries.
     len: u64,
     /// The number of distinct keys in `entries`.
     distinct: u64,
@@ -363,7 +362,6 @@ fn range_position(value: &Value, range: &IndexRange) -> RangePosition {
     }
 }
 
-/// Returns true if the type of `value` sorts after the type of the lower bound.
 fn sorts_after_type(lower: &Bound, value: &Value) -> bool {
     match lower {
         Bound::Unbounded => false,

@@ -40,7 +40,6 @@ pub(crate) trait RefCounted {
     fn prefetch_count(&self) {}
 }
 
-/// Prefetches the reference counts of all items.
 #[inline(always)]
 pub(crate) fn prefetch_counts<T: RefCounted>(items: &[T]) {
     items.iter().for_each(T::prefetch_count);

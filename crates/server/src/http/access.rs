@@ -183,7 +183,6 @@ impl RequestOrigin {
     }
 }
 
-/// Returns the HTTP status for a failure.
 pub fn http_status(failure: &Failure) -> StatusCode {
     let mut parts = failure.code.split('.').skip(1);
     match (parts.next(), parts.next(), parts.next()) {

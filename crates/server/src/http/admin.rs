@@ -27,7 +27,6 @@ use super::{
 };
 use crate::limits::TRANSFER_TIMEOUT;
 
-/// The CSRF protection header.
 const CSRF_HEADER: &str = "x-samyama-request";
 
 pub async fn respond(

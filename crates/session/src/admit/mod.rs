@@ -38,7 +38,6 @@ pub struct Admitted {
     pub prepared: Arc<Prepared>,
     pub query: Arc<str>,
     pub parameters: Arc<Map>,
-    /// The settings of its transaction.
     pub settings: Arc<TransactionSettings>,
     /// The user on whose behalf it runs.
     pub security: SecurityContext,

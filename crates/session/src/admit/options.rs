@@ -39,7 +39,6 @@ pub struct TransactionSettings {
     /// The name of the database for statements without USE: the one with which the transaction began. It differs from
     /// `database` if the first statement was for another database.
     pub default_database: Arc<str>,
-    /// The consistency level of reads.
     pub level: ReadLevel,
     /// The maximum staleness for [`ReadLevel::Bounded`].
     pub staleness_max: Duration,
@@ -67,7 +66,6 @@ pub struct TransactionSettings {
     pub impersonated: Option<Arc<str>>,
     /// The client's idempotency key.
     pub client_key: Option<Arc<str>>,
-    /// The forwarding metadata, if the transaction was forwarded.
     pub forward: Option<ForwardMetadata>,
     /// The client's transaction metadata, unless empty.
     pub metadata: Option<Arc<Map>>,
@@ -255,7 +253,6 @@ fn client_key(value: Option<&Value>) -> Result<Option<Arc<str>>, Failure> {
     }
 }
 
-/// Parses the forwarding metadata, if present.
 pub fn parse_forward_metadata(value: &Value) -> Result<Option<ForwardMetadata>, Failure> {
     match value {
         Value::Null => Ok(None),

@@ -72,7 +72,6 @@ struct Index<'a> {
     distinct: u64,
 }
 
-/// Returns the catalog for this query text.
 pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalog<'a> {
     let (label_count, type_count, key_count) = graph.token_counts();
     let labels = (0..label_count).map(|id| LabelId(id as u16)).map(|id| (&**graph.label_name(id), id));

@@ -77,7 +77,6 @@ struct CompileJob {
     response: oneshot::Sender<CompileReply>,
 }
 
-/// A compilation that one of the threads is running.
 struct RunningCompilation {
     number: u64,
     ticket: Arc<Ticket>,

@@ -15,7 +15,6 @@ use samyama_replica::catalog::NO_GROUP;
 
 use crate::limits::BOOKMARK_DATABASES_MAX;
 
-/// Returns the bookmark of a log index of this database.
 pub fn write_bookmark(database: &str, index: LogIndex) -> String {
     let mut text = String::with_capacity(36);
     // Writing to a string cannot fail.

@@ -27,7 +27,6 @@ use crate::security::principal::Principal;
 use crate::security::{AuditedChange, redaction};
 use crate::shares::connections::ClientConnection;
 
-/// All sessions of this node.
 #[derive(Default)]
 pub struct SessionRegistry {
     next_connection: AtomicU64,

@@ -94,7 +94,6 @@ pub struct ClientSession {
     client: ClientContext,
     /// The connections to other members.
     forwarder: Arc<Forwarder>,
-    /// The open explicit transaction.
     open: Option<ExplicitTransaction>,
     /// Why the open transaction or result was ended between two requests. The next request fails with this.
     ended: Option<Failure>,

@@ -65,7 +65,6 @@ pub struct Running {
     pub staleness: Option<Duration>,
     /// See [`ReadPosition::is_confirmed`].
     pub is_confirmed: bool,
-    /// Whether the statement is a read.
     pub read: bool,
     /// The user on whose behalf it runs.
     pub security: SecurityContext,
@@ -307,7 +306,6 @@ impl ClientSession {
         }
     }
 
-    /// Returns the cancel flag for the next statement.
     pub(super) fn new_cancel_flag(&self) -> CancelFlag {
         let cancel = CancelFlag::default();
         *self.client.interrupt.cancel.lock() = cancel.clone();

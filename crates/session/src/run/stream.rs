@@ -22,7 +22,6 @@ use crate::shares::quota::{Permit, Quota};
 use crate::shares::tenant::Tenant;
 
 pub enum Next {
-    /// A batch of rows and its buffer permit.
     Rows(Batch, BufferPermit),
     End(ReadDone),
 }

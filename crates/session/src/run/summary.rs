@@ -256,7 +256,6 @@ fn level_name(level: ReadLevel, keys: &SummaryKeys) -> &Arc<str> {
     }
 }
 
-/// Returns the counters in the summary of a result.
 pub(super) fn parse_counters(summary: &Map) -> Counters {
     let Some(Value::Map(stats)) = summary.get("stats") else { return Counters::default() };
     let mut counters = Counters::default();

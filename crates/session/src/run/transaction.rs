@@ -30,7 +30,6 @@ use crate::node::databases::waiting::WaitTarget;
 use crate::shares::memory::Charge;
 use crate::shares::quota::{Permit, Quota};
 
-/// An open explicit transaction.
 pub struct ExplicitTransaction {
     pub settings: Arc<TransactionSettings>,
     /// The client's options, needed for forwarding.

@@ -80,7 +80,6 @@ pub struct AuditedChange {
     pub is_permanent: bool,
 }
 
-/// One line of the audit log.
 #[derive(Serialize)]
 struct Line<'a> {
     time_ms: i64,

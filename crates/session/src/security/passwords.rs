@@ -31,7 +31,6 @@ const SALT_BYTES: usize = 16;
 const HASH_BYTES: usize = 32;
 /// How long a verified password is cached.
 const CACHE_TTL: Duration = Duration::from_secs(60);
-/// The capacity of the password cache.
 const CACHE_ENTRIES_MAX: usize = 10_000;
 /// The nice value of the threads. With 3, such a thread gets half the time of a normal one when all cores are
 /// busy. With a much lower priority, the long reads of one user would delay a login by many seconds.

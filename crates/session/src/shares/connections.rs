@@ -21,7 +21,6 @@ use crate::limits::LOGIN_RESERVE;
 #[derive(Default)]
 pub struct ConnectionMetrics {
     pub open: AtomicU64,
-    /// The connection limit.
     pub max_count: AtomicU64,
     pub accepted: AtomicU64,
     pub rejected: AtomicU64,

@@ -105,7 +105,6 @@ impl CpuThrottle {
     }
 }
 
-/// A session's CPU scheduler.
 pub struct TenantScheduler {
     shares: Arc<Shares>,
     tenant: Arc<Tenant>,

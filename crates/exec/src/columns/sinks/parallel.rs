@@ -119,7 +119,6 @@ fn morsels(chunks: Vec<Chunk<'_>>, rows: usize) -> Vec<Chunk<'_>> {
 /// One batch of morsels from the lower stages.
 struct Round<'r, 'a> {
     morsels: Vec<Chunk<'a>>,
-    /// The step of the sink.
     step: &'r PlanStep<'a>,
     /// The position of the first upper stage.
     split_at: usize,

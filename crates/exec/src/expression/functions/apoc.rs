@@ -185,7 +185,6 @@ fn sorted(items: &[Value]) -> Vec<&Value> {
     sorted
 }
 
-/// Returns whether a sorted list contains the value.
 fn sorted_contains(sorted: &[&Value], value: &Value) -> bool {
     sorted.binary_search_by(|item| order(item, value)).is_ok()
 }

@@ -49,7 +49,6 @@ pub(crate) use self::spatial::point_component;
 
 type Body = fn(&[Value], &mut Context<'_>) -> Result<Value, ExecError>;
 
-/// One built-in function.
 #[derive(Debug)]
 pub(crate) struct Function {
     /// In lower case.

@@ -155,7 +155,6 @@ const TYPE_ORDER: [&str; 20] = [
     "NULL",
 ];
 
-/// Returns the position of a type in `TYPE_ORDER`.
 fn type_position(text: &str) -> usize {
     let name = text.split(['<', '>', '|']).next().unwrap_or(text).trim_end().trim_end_matches(" NOT NULL");
     TYPE_ORDER.iter().position(|candidate| *candidate == name).unwrap_or(TYPE_ORDER.len())

@@ -19,7 +19,6 @@ use crate::{ExecError, Lookup, Read};
 /// How many ids are read from the store at a time.
 const CHUNK: usize = 256;
 
-/// Which nodes a scan returns.
 pub(crate) enum NodeSelection {
     /// Those with a label, or all.
     Scan(Option<Arc<str>>, IdBounds),

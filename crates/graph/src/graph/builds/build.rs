@@ -262,7 +262,6 @@ impl SchemaBuild {
         self.shared.get()
     }
 
-    /// Returns the content for a version of the graph.
     pub(super) fn content_for(&self, graph: &Graph) -> Result<BuiltContent, ApplyError> {
         let earlier = self.nearest(graph).map(|(_, content)| content);
         self.target

@@ -23,7 +23,6 @@ const VECTORS_PER_VISIT_MIN: usize = 8;
 const VISITS_PER_CANDIDATE: usize = 40;
 const VECTORS_PER_CHECK: usize = 1_024;
 
-/// A search for the vectors that are nearest to `query`.
 #[derive(Clone, Copy)]
 pub struct VectorSearch<'a> {
     pub query: &'a Vector,

@@ -19,7 +19,6 @@ use crate::http::routes::TransactionStep;
 /// Warnings are buffered until the request completes.
 const NOTIFICATIONS_MAX: usize = 1_000;
 
-/// The outcome of a request.
 pub enum HttpOutcome {
     Committed { bookmark: Option<Value> },
     StillOpen { id: u64, expires: SystemTime },

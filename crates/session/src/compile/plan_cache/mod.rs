@@ -172,7 +172,6 @@ pub struct PlanCache {
     raw: Mutex<Generations<TextKey, Arc<Prepared>>>,
     /// Plans by query template.
     stripped: Mutex<Generations<PlanKey<Template>, SharedPlan>>,
-    /// Compilations in progress.
     in_flight: Mutex<HashMap<CompilationKey, Compilation>>,
     /// The process-wide id of this cache.
     number: u64,

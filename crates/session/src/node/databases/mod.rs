@@ -23,7 +23,7 @@ pub enum DatabaseLookup {
     Open(Arc<Database>),
     /// The database is in the catalog but not yet open on this node.
     Opening(Arc<DatabaseRecord>),
-    /// Hosted on other members. See [`placement::located`].
+    /// Hosted on other members. See [`placement::locate`].
     Remote(Arc<DatabaseRecord>),
     /// The local replica is quarantined for this reason.
     Quarantined(Arc<DatabaseRecord>, Arc<str>),
@@ -33,7 +33,6 @@ pub enum DatabaseLookup {
     Unknown,
 }
 
-/// The open databases of this node.
 pub struct OpenDatabases {
     pub(super) system: Arc<Database>,
     pub(super) catalog: Arc<SharedCatalog>,

@@ -30,7 +30,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Memory for incoming rows is reserved in increments of this size.
 const UNRESERVED_BYTES_MAX: usize = 256 << 10;
 
-/// A statement for a part.
 pub(super) struct PartQuery {
     pub text: Arc<str>,
     pub parameters: Arc<Map>,

@@ -27,7 +27,6 @@ const NAME_BYTES_MAX: usize = 256;
 /// The tolerated clock skew between the provider and this node.
 const CLOCK_TOLERANCE_S: u64 = 30;
 
-/// The claims of a verified token.
 #[derive(Debug)]
 pub struct VerifiedToken {
     pub user: Arc<ExternalUser>,

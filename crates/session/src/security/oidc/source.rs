@@ -64,7 +64,6 @@ fn fetch(url: &str, agent: &Agent) -> Result<Vec<u8>, ureq::Error> {
     response.body_mut().with_config().limit(KEYS_BYTES_MAX).read_to_vec()
 }
 
-/// The result of the last refresh.
 #[derive(Default)]
 struct LastRefresh {
     ended: Option<Instant>,

@@ -87,7 +87,6 @@ pub(super) fn quarter_of(month: i64) -> i64 {
     (month - 1) / 3 + 1
 }
 
-/// Returns the first day of a quarter.
 pub(super) fn first_of_quarter(year: i64, quarter: i64) -> i64 {
     days_from_civil(Civil { year, month: (quarter - 1) * 3 + 1, day: 1 })
 }

@@ -53,7 +53,6 @@ impl TemporalKind {
     }
 }
 
-/// The parts of a temporal instant.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TemporalFields {
     /// Days since 1970-01-01, in local time.

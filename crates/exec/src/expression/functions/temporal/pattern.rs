@@ -12,7 +12,6 @@ use super::zone::{ZoneName, abbreviation, instants_of, offset_seconds, offset_te
 use crate::ExecError;
 use crate::limits::DATE_PATTERN_BYTES_MAX;
 
-/// The default pattern.
 pub(super) const DEFAULT: &str = "yyyy-MM-dd HH:mm:ss";
 
 /// Maximum repetitions of a pattern letter, as in Java. No number has more digits.

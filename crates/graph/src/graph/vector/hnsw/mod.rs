@@ -275,7 +275,6 @@ fn hash(number: u32) -> u64 {
     (hash ^ (hash >> 32)).wrapping_mul(MULTIPLIER)
 }
 
-/// Returns the highest layer of a point.
 fn top_layer(point: u32) -> usize {
     hash(point).leading_zeros() as usize / 4
 }
