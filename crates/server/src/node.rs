@@ -388,6 +388,7 @@ async fn serve(
         console,
         procedures_hash: config.procedures_hash.clone(),
         downloads,
+        has_caught_up: false.into(),
         repeated: http::AuditedRequests::default(),
         queries,
     });

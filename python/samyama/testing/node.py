@@ -196,7 +196,7 @@ class Node:
         def ready() -> bool:
             self.check_alive()
             try:
-                return Admin(self.http_url).get("/health/ready")[0] == 200
+                return Admin(self.http_url).get("/health/ready?database=*")[0] == 200
             except Unreachable:
                 return False
 

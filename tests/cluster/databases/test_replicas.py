@@ -195,8 +195,11 @@ def test_divergent_or_corrupt_replicas_are_quarantined_until_rebuilt(
 
     wait_until("its other databases", lambda: ready("?database=sound")[0] == 200, TIMEOUT_S)
     wait_until(
-        "not ready", lambda: "database damaged: the local replica is quar" in ready()[1], TIMEOUT_S
+        "not ready",
+        lambda: "database damaged: the local replica is quar" in ready("?database=*")[1],
+        TIMEOUT_S,
     )
+    wait_until("the node itself", lambda: ready()[0] == 200, TIMEOUT_S)
     assert replica_statuses(cluster, "differs") == {
         "1": "online",
         "2": "quarantined",

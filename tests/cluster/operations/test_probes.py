@@ -7,6 +7,7 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
+import samyama
 from samyama._client.admin import Admin
 from samyama.errors import Unreachable
 from samyama.testing import Cluster, wait_until
@@ -61,3 +62,22 @@ def test_a_node_without_a_majority_is_not_ready() -> None:
         for node in followers:
             node.resume()
         leader.wait_ready()
+
+
+def test_a_database_without_a_quorum_does_not_make_nodes_unready() -> None:
+    with Cluster(3) as cluster, samyama.connect(cluster.uri) as client:
+        client.execute_query("CREATE DATABASE small TOPOLOGY 2 PRIMARIES 1 SECONDARY WAIT")
+        members = cluster.leader(database="small").status("small")
+        cluster.node(next(m.id for m in members.members if m.voter and m.id != members.id)).kill()
+        survivors = [Admin(node.http) for node in cluster if node.alive]
+
+        def statuses(query: str) -> set[int]:
+            return {admin.get(f"/health/ready{query}", 30)[0] for admin in survivors}
+
+        wait_until("the outage", lambda: statuses("?database=small") == {503})
+        wait_until("ready nodes", lambda: statuses("") == {200})
+        restarted = next(node for node in cluster if node.alive and node.id != members.id)
+        restarted.kill()
+        restarted.start()
+        wait_until("the HTTP port", lambda: restarted.try_status("system"), 60)
+        wait_until("readiness after a restart", lambda: statuses("") == {200})

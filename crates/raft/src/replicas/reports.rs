@@ -24,6 +24,14 @@ impl Reports {
         Some(&self.0.get(&node)?.replicas.get(&group)?.state)
     }
 
+    /// Returns whether a group has a leader, and a majority of its voters are online or starting.
+    pub fn has_quorum(&self, group: GroupId) -> bool {
+        let Some((_, members)) = self.leader(group) else { return false };
+        let states = members.iter().filter(|(_, votes)| *votes).map(|(node, _)| self.state(*node, group));
+        let is_up = |state: &Option<&_>| matches!(state, Some(ReplicaStatus::Online | ReplicaStatus::Starting));
+        2 * states.clone().filter(is_up).count() > states.count()
+    }
+
     /// Returns the node that leads a group, and the group's members, with their voting status.
     pub fn leader(&self, group: GroupId) -> Option<(MemberId, &[(MemberId, bool)])> {
         self.0.iter().find_map(|(node, report)| Some((*node, report.replicas.get(&group)?.led.as_deref()?)))

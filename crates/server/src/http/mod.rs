@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::pin::pin;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -94,6 +95,8 @@ pub struct Handlers {
     pub procedures_hash: String,
     /// Limits concurrent backup downloads.
     pub downloads: Arc<Semaphore>,
+    /// Set when the node is first ready. From then on, only `system` affects its readiness.
+    pub has_caught_up: AtomicBool,
     pub repeated: AuditedRequests,
     pub queries: Queries,
 }

@@ -1,6 +1,7 @@
 //! `/status` and readiness.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures_util::future::join_all;
 use samyama_raft::replicas::ReplicaStatus;
@@ -145,16 +146,16 @@ fn membership_state_name(membership_state: &MembershipState) -> &'static str {
     }
 }
 
-/// Returns why the node is not ready, if it is not. Checks the named database, or else every running database
-/// that the node hosts or should host.
-pub async fn not_ready_reason(handlers: &Handlers, filter: Option<&str>) -> Option<String> {
+/// Returns why the node is not ready, if it is not. `only` selects a database instead, or `*` all that the
+/// node hosts.
+pub async fn not_ready_reason(handlers: &Handlers, only: Option<&str>) -> Option<String> {
     let (node_context, lifecycle) = (&handlers.node_context, &handlers.node_context.lifecycle);
     let failure = lifecycle.failure().map(|reason| format!("the node has failed: {reason}"));
     let stopping = || lifecycle.is_draining().then(|| "the node is stopping".to_owned());
     if let Some(reason) = failure.or_else(|| node_context.not_a_member()).or_else(stopping) {
         return Some(reason);
     }
-    if let Some(name) = filter {
+    if let Some(name) = only.filter(|name| *name != "*") {
         return match node_context.database(name) {
             DatabaseLookup::Missing => Some("there is no such database".into()),
             DatabaseLookup::Stopped => Some("the database is stopped".into()),
@@ -181,10 +182,28 @@ pub async fn not_ready_reason(handlers: &Handlers, filter: Option<&str>) -> Opti
             readiness_error(node_context, node_context.database(name)).await?
         ))
     };
-    let reasons = join_all(catalog.databases.keys().map(check_database)).await;
-    let mut reasons = reasons.into_iter().flatten();
-    let (first, others) = (reasons.next()?, reasons.count());
+    let names = match only {
+        Some(_) => catalog.databases.keys().cloned().collect(),
+        None if handlers.has_caught_up.load(Ordering::Relaxed) => return None,
+        None => able_to_catch_up(node_context).await,
+    };
+    let mut reasons = join_all(names.iter().map(check_database)).await.into_iter().flatten();
+    let Some(first) = reasons.next() else {
+        handlers.has_caught_up.store(true, Ordering::Relaxed);
+        return None;
+    };
+    let others = reasons.count();
     Some(if others == 0 { first } else { format!("{first}; and {others} more") })
+}
+
+/// Returns the databases that a starting node waits for, so that a rolling restart does not outrun
+/// replication. Waiting for one that is down everywhere would take all nodes out of service.
+async fn able_to_catch_up(node_context: &NodeContext) -> Vec<Arc<str>> {
+    let Some(replicas) = node_context.replicas() else { return Vec::new() };
+    let (reports, catalog) = (replicas.ask_for_reports().await, node_context.catalog());
+    let is_able = |group| reports.has_quorum(group) && replicas.quarantined(group).is_none();
+    let records = catalog.standard_databases().filter(|record| is_able(record.group));
+    records.map(|record| Arc::clone(&record.wanted.name)).collect()
 }
 
 /// Returns why a constituent of a composite database is unavailable. Constituents hosted only on other nodes
