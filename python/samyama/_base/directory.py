@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
+import shutil
 import stat
 import struct
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
@@ -20,6 +22,7 @@ __all__ = [
     "staged_file",
     "make_private_directory",
     "node_id_of",
+    "scratch_directory",
     "sync_directory",
 ]
 
@@ -48,13 +51,40 @@ def make_private_directory(path: Path) -> None:
     path.mkdir(0o700, exist_ok=True)
 
 
-def sync_directory(directory: Path) -> None:
-    """Make a directory's entries durable."""
-    descriptor = os.open(directory, os.O_RDONLY)
+@contextmanager
+def _open_directory(directory: Path | str) -> Iterator[int]:
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        os.fsync(descriptor)
+        yield descriptor
     finally:
         os.close(descriptor)
+
+
+def sync_directory(directory: Path) -> None:
+    """Make a directory's entries durable."""
+    with _open_directory(directory) as descriptor:
+        os.fsync(descriptor)
+
+
+@contextmanager
+def scratch_directory(parent: Path) -> Iterator[Path]:
+    """Yield a private temporary directory, after deleting any that killed processes left in ``parent``."""
+    # On NFS, a directory lock is only visible on its own host.
+    prefix = f"samyama-staging-{os.uname().nodename}+"
+    for orphan in parent.glob(f"{prefix}*.part"):
+        with suppress(OSError), _open_directory(orphan) as descriptor:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            # An empty one may be about to be locked.
+            if any(orphan.iterdir()):
+                shutil.rmtree(orphan)
+    with (
+        tempfile.TemporaryDirectory(".part", prefix, parent) as path,
+        _open_directory(path) as descriptor,
+    ):
+        # A file system without locks also fails the loop above.
+        with suppress(OSError):
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield Path(path)
 
 
 @contextmanager
@@ -77,8 +107,8 @@ def check_new_path(path: Path) -> None:
 @contextmanager
 def _staged(target: Path) -> Iterator[Path]:
     check_new_path(target)
-    with tempfile.TemporaryDirectory(".part", f"{target.name}.", target.parent) as parent:
-        yield (path := Path(parent, target.name))
+    with scratch_directory(target.parent) as parent:
+        yield (path := parent / target.name)
         check_new_path(target)
         path.rename(target)
     sync_directory(target.parent)

@@ -25,9 +25,15 @@ from samyama._cli.progress import status_line
 from samyama._cli.transfer import interruptible, open_graph, snapshot_sink, writing_to
 from samyama._client.retry import DEFAULT_RETRY
 from samyama._transfer.backup.logical import BackupSink, BackupSource, Header, JsonLinesSink
-from samyama._transfer.cypher_sink import BatchSink, CypherSink, ScriptSink, TransactionSink
+from samyama._transfer.cypher_sink import (
+    BatchSink,
+    CypherSink,
+    NotEmpty,
+    ScriptSink,
+    TransactionSink,
+)
 from samyama._transfer.pipeline import Counts
-from samyama._transfer.snapshot_sink import NewDatabase, SnapshotSink
+from samyama._transfer.snapshot_sink import NewDatabase, SnapshotSink, read_only_hint
 from samyama._transfer.visibility import is_samyama
 from samyama.errors import ClientError
 
@@ -71,8 +77,8 @@ def check_file(file: Path) -> None:
 def restore_file(file: Path, target: str, database: str | None, timeout_s: float) -> None:
     """Restore a logical backup. Raises: CorruptBackup."""
     with interruptible(), status_line("verifying the backup") as progress:
-        source = BackupSource(file)
-        _restore_sink(target, database, timeout_s).write(source, progress)
+        sink = _restore_sink(target, database, timeout_s)
+        sink.write(source := BackupSource(file), progress)
     echo(f"{target}: {_describe(source.counts)}")
 
 
@@ -85,6 +91,9 @@ def _restore_sink(target: str, database: str | None, timeout_s: float) -> Snapsh
     try:
         kind = TransactionSink if DEFAULT_RETRY.call(lambda: is_samyama(session)) else BatchSink
         sink = kind(session)
+    except NotEmpty as error:
+        hint = read_only_hint(client, database) if database and kind is TransactionSink else ""
+        raise NotEmpty(f"{error}{hint}") from None
     except ClientError as error:
         is_missing = error.code == codes.DATABASE_NOT_FOUND
         if database and is_missing and is_samyama(client.session(database=SYSTEM_DATABASE)):

@@ -14,7 +14,12 @@ from pathlib import Path
 from typing import Protocol
 
 from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
-from samyama._base.directory import check_new_path, create_private, staged_directory
+from samyama._base.directory import (
+    check_new_path,
+    create_private,
+    scratch_directory,
+    staged_directory,
+)
 from samyama._client.base import BaseDatabase
 from samyama._client.client import Client
 from samyama._client.database import Database
@@ -25,10 +30,10 @@ from samyama._transfer.pipeline import Progress, Source
 from samyama._transfer.schema import SchemaStatement
 from samyama.errors import OutcomeUnknown, Rejected, SamyamaError
 
-__all__ = ["Hooks", "NewDatabase", "NewDirectory", "SnapshotSink"]
+__all__ = ["Hooks", "NewDatabase", "NewDirectory", "SnapshotSink", "read_only_hint"]
 
 _CREATE = "CREATE DATABASE $name OPTIONS {seed: $seed, uuid: $id}"
-_IDS = "SHOW DATABASES YIELD name, databaseID WHERE name = $name RETURN databaseID"
+_IDS = "SHOW DATABASES YIELD * WHERE name = $name RETURN databaseID, access"
 
 
 class Hooks(Protocol):
@@ -101,7 +106,8 @@ class NewDatabase(SnapshotSink):
         self.client, self.name = client, name.lower()
         check_database_name(self.name)
         if client.execute_query(_IDS, {"name": self.name}, "r", SYSTEM_DATABASE).records:
-            raise Rejected(f"database `{name}` already exists; choose a new name")
+            hint = read_only_hint(client, name)
+            raise Rejected(f"database `{name}` already exists; choose a new name{hint}")
         self._seeder = Seeder(client, timeout_s)
         #: Distinguishes this database from one that somebody else creates under the same name.
         self._id = str(uuid.uuid4())
@@ -117,12 +123,12 @@ class NewDatabase(SnapshotSink):
         progress: Progress,
         hooks: Hooks | None = None,
     ) -> None:
-        with tempfile.TemporaryDirectory(prefix="samyama-staging-") as directory:
+        with scratch_directory(Path(tempfile.gettempdir())) as directory:
             if schema or hooks:
-                with _build(Path(directory), seed, schema, progress) as staged:
+                with _build(directory, seed, schema, progress) as staged:
                     if hooks:
                         hooks.verify(staged, progress)
-                    seed = _save(staged, Path(directory, "graph"))
+                    seed = _save(staged, directory / "graph")
             seed_id = self._seeder.send(seed, progress)
         commands = [_CREATE, *(hooks.before_publishing() if hooks else ())]
         try:
@@ -151,6 +157,17 @@ class NewDatabase(SnapshotSink):
             f" run ALTER DATABASE `{self.name}` SET ACCESS READ WRITE. If it stays `starting` with all members up,"
             " the uploaded graph was lost: drop the database and retry."
         )
+
+
+def read_only_hint(client: Client, name: str) -> str:
+    """Return how to finish a load that was killed, if the database may be the result of one."""
+    rows = client.execute_query(_IDS, {"name": name.lower()}, "r", SYSTEM_DATABASE).records
+    if all(row["access"] != "read-only" for row in rows):
+        return ""
+    return (
+        "\nIt is read-only. If an interrupted run of this command created it, it is complete once it is online:"
+        f" run ALTER DATABASE `{name}` SET ACCESS READ WRITE."
+    )
 
 
 @contextmanager

@@ -124,6 +124,11 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
     states = {db.state for status in statuses for db in status.listed if db.name == "lost"}
     assert states <= {"starting", None}
     assert all(db.name != "lost" for status in statuses for db in status.databases)
+    wait_until(
+        "ready nodes", lambda: all(Admin(n.http).get("/health/ready")[0] == 200 for n in three)
+    )
+    with pytest.raises(Rejected, match="interrupted run"):
+        NewDatabase(target.client, "lost", 120)
     target.client.execute_query("DROP DATABASE lost")
     NewDatabase(target.client, "lost", 120).load(seed, (), print)
     assert run_query(three.node(3), "lost", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
