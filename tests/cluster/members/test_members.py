@@ -256,20 +256,13 @@ def test_adding_a_node_survives_leader_failure() -> None:
         assert not cluster.panics()
 
 
-def test_a_rejection_by_a_deposed_leader_is_not_final(monkeypatch: pytest.MonkeyPatch) -> None:
-    requested, change_membership = [], Admin.change_membership
-
-    def depose_after_first(admin: Admin, name: str, body: dict[str, object]) -> None:
-        try:
-            change_membership(admin, name, body)
-        except Rejected:
-            requested.append(admin.address)
-            if len(requested) == 1:
-                next(node for node in cluster if node.http == admin.address).kill()
-            raise
-
+def test_a_leader_without_a_quorum_does_not_blame_the_new_node() -> None:
+    address = dict.fromkeys(("peer", "bolt", "http"), "127.0.0.1:1")
     with Cluster(3) as cluster:
-        monkeypatch.setattr(Admin, "change_membership", depose_after_first)
-        with pytest.raises(Rejected, match="not a member"):
-            Members([node.http for node in cluster], Login()).step("promote", {"id": 9})
-    assert len(set(requested)) > 1
+        with pytest.raises(Rejected, match="could not connect to node 9"):
+            Members([node.http for node in cluster], Login()).step("add", {"id": 9, **address})
+        leader = cluster.leader(database="system")
+        for node in set(cluster) - {leader}:
+            node.kill()
+        with pytest.raises(Unavailable):
+            Admin(leader.http).change_membership("add", {"id": 9, **address})

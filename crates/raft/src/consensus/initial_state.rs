@@ -29,15 +29,8 @@ pub(crate) async fn initial_state<T: Runtime>(
 ) -> io::Result<Box<dyn StateMachine>> {
     let Some(store) = store.cloned() else { return Ok(machine) };
     let newest = store.newest()?;
-    let covered = newest.as_ref().and_then(|(_, header)| header.last).map(|id| id.index);
-    if let Some(purged) =
-        log.bounds().0.filter(|purged| group != GroupId::SYSTEM && covered < Some(purged.index))
-    {
-        let reason = format!(
-            "its log begins after entry {}, and no snapshot covers the earlier entries",
-            purged.index
-        );
-        return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+    if group != GroupId::SYSTEM {
+        check_no_gap(newest.as_ref().and_then(|(_, header)| header.last), log)?;
     }
     if machine.is_seeded() {
         if newest.is_some() || log.bounds() != (None, None) {
@@ -56,6 +49,14 @@ pub(crate) async fn initial_state<T: Runtime>(
         header.last.map_or(Ok(()), |last| remove_conflicting_entries(log, last))?;
     }
     Ok(machine)
+}
+
+/// Checks that a snapshot up to `covered` contains every entry that the log has purged.
+pub(crate) fn check_no_gap(covered: Option<LogId>, log: &Log) -> io::Result<()> {
+    let gap = log.bounds().0.filter(|purged| covered.is_none_or(|id| id.index < purged.index));
+    let Some(LogId { index, .. }) = gap else { return Ok(()) };
+    let reason = format!("its log begins after entry {index}, and no snapshot covers the earlier entries");
+    Err(io::Error::new(io::ErrorKind::InvalidData, reason))
 }
 
 /// Removes the uncommitted entries of a log that does not contain `last`, the last entry of the newest snapshot.

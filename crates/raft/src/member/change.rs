@@ -67,6 +67,14 @@ pub enum ChangeError {
     Fatal(String),
 }
 
+impl ChangeError {
+    pub(crate) fn no_quorum() -> Self {
+        Self::Retryable(
+            "the leader cannot reach a quorum: restore the missing nodes, or wait for a new leader".into(),
+        )
+    }
+}
+
 /// A step queued for the reconfiguration task.
 pub(crate) struct RequestedChange {
     pub(crate) change: Change,

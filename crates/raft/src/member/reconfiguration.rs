@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use openraft::error::{ChangeMembershipError, ClientWriteError, ForwardReason, RaftError};
 use openraft::raft::Precondition;
-use openraft::{AsyncRuntime, ChangeMembers, ServerState};
+use openraft::{AsyncRuntime, ChangeMembers, ReadPolicy, ServerState};
 use tokio::sync::{mpsc, oneshot};
 
 use super::change::{Change, ChangeError, RequestedChange};
@@ -180,6 +180,7 @@ async fn check_majority<T: Runtime>(
     if voters.len() - unreachable.len() >= needed {
         return Ok(());
     }
+    confirm_leadership(inner).await?;
     let is_single = unreachable.len() == 1;
     rejected(format!(
         "the voters would be {}, a write would need {needed} of them, and {} not respond: bring {} back \
@@ -193,6 +194,14 @@ async fn check_majority<T: Runtime>(
         if is_single { "it" } else { "them" },
         if is_single { "it" } else { "those" },
     ))
+}
+
+/// A partitioned leader cannot reach healthy nodes either, so only one with a quorum may blame them.
+async fn confirm_leadership<T: Runtime>(inner: &MemberState<T>) -> ChangeOutcome {
+    match T::Rt::timeout(PROBE_TIMEOUT, inner.raft.get_read_linearizer(ReadPolicy::ReadIndex)).await {
+        Ok(Ok(_)) => Ok(()),
+        _ => Err(ChangeError::no_quorum()),
+    }
 }
 
 /// Probes the node's replica of this group.
@@ -372,6 +381,7 @@ async fn probe<T: Runtime>(
     }
     if let Err(error) = reply {
         inner.transport.set_members(inner.group, &member_addresses(&metrics(inner)));
+        confirm_leadership(inner).await?;
         return rejected(format!(
             "could not connect to node {id} at {}: {error}. It must be running with --join pointing at this \
              cluster, and its listen.peer (or advertise.peer) must be reachable from all members",
@@ -548,10 +558,7 @@ fn change_error<T: Runtime>(error: &RaftError<Cfg<T>, ClientWriteError<Cfg<T>>>)
     };
     match error {
         ClientWriteError::ForwardToLeader(forward) => match forward.reason {
-            ForwardReason::LeaseExpired => ChangeError::Retryable(
-                "the leader cannot reach a quorum: restore the missing nodes, or wait for a new leader"
-                    .into(),
-            ),
+            ForwardReason::LeaseExpired => ChangeError::no_quorum(),
             _ => ChangeError::NotLeader { leader: forward.leader_id },
         },
         ClientWriteError::LogEntryDiscarded(_) => ChangeError::Unknown(

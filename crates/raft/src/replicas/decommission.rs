@@ -55,8 +55,7 @@ impl<T: Runtime> ReplicaManager<T> {
         if status.role != Role::Leader {
             return Err(ChangeError::NotLeader { leader: status.leader });
         }
-        let reason = "the leader cannot reach a quorum: restore the missing nodes, or wait for a new leader";
-        self.latest_desired().await.ok_or_else(|| ChangeError::Retryable(reason.into()))
+        self.latest_desired().await.ok_or_else(ChangeError::no_quorum)
     }
 
     /// Checks that the leader of every group confirms that a node has no vote there.

@@ -81,8 +81,7 @@ fn due_steps<T: Runtime>(
     busy: &Busy,
 ) -> Vec<(Member<T>, RebalanceStep)> {
     let (local, cluster) = (node.id(), node.system.status().members);
-    let lag = reports.0.iter().map(|(id, report)| (*id, Duration::from_micros(report.lag_us.into())));
-    let lag: BTreeMap<_, _> = lag.collect();
+    let lag = reports.lag();
     let due = |member: Member<T>| {
         let group = member.group();
         let leads = member.current_leader() == Some(local) && !busy.lock().contains(&group);
@@ -189,9 +188,41 @@ fn avoid_slow_nodes(
     }
 }
 
+impl Reports {
+    fn lag(&self) -> BTreeMap<MemberId, Duration> {
+        self.0.iter().map(|(id, report)| (*id, Duration::from_micros(report.lag_us.into()))).collect()
+    }
+
+    /// Returns whether a group's leader is about to transfer leadership to the preferred leader.
+    pub fn is_transfer_due(&self, group: GroupId, preferred: Option<MemberId>) -> bool {
+        let Some(((leader, _), target)) = self.leader(group).zip(preferred) else { return false };
+        let transfer = Some(RebalanceStep::TransferLeader(target));
+        leader != target
+            && self.state(target, group) == Some(&ReplicaStatus::Online)
+            && avoid_slow_nodes(transfer, leader, &[target], &self.lag()).is_some()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::messages::reports::{NodeReport, ReplicaReport};
+
+    #[test]
+    fn a_transfer_is_due_if_the_preferred_leader_is_a_responsive_follower() {
+        let group = GroupId(2);
+        let report = |(node, lag_us)| {
+            let replica = ReplicaReport { state: ReplicaStatus::Online, led: (node == 1).then(Vec::new) };
+            (node, NodeReport { lag_us, replicas: [(group, replica)].into(), ..NodeReport::default() })
+        };
+        let reports = Reports([(1, 0), (2, 0), (3, 90_000)].map(report).into());
+        assert!(reports.is_transfer_due(group, Some(2)));
+        for (preferred, reason) in
+            [(Some(1), "leader"), (Some(3), "slow"), (Some(4), "down"), (None, "unset")]
+        {
+            assert!(!reports.is_transfer_due(group, preferred), "{reason}");
+        }
+    }
 
     #[test]
     fn a_slow_node_sheds_leadership_until_it_recovers() {

@@ -12,6 +12,7 @@ use samyama_bytes::{FormatError, read_block, write_block};
 use tokio::sync::oneshot;
 
 use super::{ReplicaManager, Replicas};
+use crate::consensus::initial_state::check_no_gap;
 use crate::consensus::snapshot_header::read_header;
 use crate::consensus::snapshots::{SnapshotFile, SnapshotStore};
 use crate::log::{EntryKind, Log, LogEntry, LogId};
@@ -72,10 +73,8 @@ impl StoppedCopy {
     fn read(store: &SnapshotStore, log: &Log, bytes_max: u64) -> io::Result<Self> {
         let (snapshot, header) = store.newest()?.unzip();
         let covered = header.and_then(|header| header.last);
-        let (purged, last) = log.bounds();
-        if purged.map(|id| id.index) > covered.map(|id| id.index) {
-            return Err(io::Error::other("no snapshot covers the entries before the beginning of the log"));
-        }
+        check_no_gap(covered, log)?;
+        let (_, last) = log.bounds();
         // A log that does not contain the snapshot's last entry is older, or conflicts with it and can never be committed.
         let Some(last) = last.filter(|_| covered.is_none_or(|id| log.id_at(id.index) == Some(id))) else {
             return Ok(Self { last: covered, snapshot, entries: Vec::new() });

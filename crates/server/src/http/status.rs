@@ -200,10 +200,10 @@ pub async fn not_ready_reason(handlers: &Handlers, only: Option<&str>) -> Option
 /// replication. Waiting for one that is down everywhere would take all nodes out of service.
 async fn able_to_catch_up(node_context: &NodeContext) -> Vec<Arc<str>> {
     let Some(replicas) = node_context.replicas() else { return Vec::new() };
-    let (reports, catalog) = (replicas.ask_for_reports().await, node_context.catalog());
+    let (reports, catalog) = (replicas.fetch_reports().await, node_context.catalog());
     let is_able = |group| reports.has_quorum(group) && replicas.quarantined(group).is_none();
     let records = catalog.standard_databases().filter(|record| is_able(record.group));
-    records.map(|record| Arc::clone(&record.wanted.name)).collect()
+    records.map(|record| Arc::clone(&record.desired.name)).collect()
 }
 
 /// Returns why a constituent of a composite database is unavailable. Constituents hosted only on other nodes

@@ -75,13 +75,7 @@ class Members:
         """Apply one membership step. Raises: Rejected, TimeoutError."""
 
         def request(survey: Survey, leader: NodeStatus) -> None:
-            try:
-                Admin(survey.addresses[leader.id], self.login).change_membership(name, body)
-            except Rejected as error:
-                # A leader that is losing its quorum cannot reach a new node either, so its rejection is not final.
-                if self.survey()[1].term != leader.term:
-                    raise Unavailable(str(error)) from None
-                raise
+            Admin(survey.addresses[leader.id], self.login).change_membership(name, body)
 
         self.wait_for(request)
 

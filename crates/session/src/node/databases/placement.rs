@@ -1,7 +1,7 @@
 //! The desired and actual placement of databases.
 
-use samyama_raft::replicas::{DesiredGroup, ReplicaStatus, Reports};
-use samyama_raft::{GroupId, MemberId, RaftStatus};
+use samyama_raft::replicas::{ReplicaStatus, Reports, DesiredGroup};
+use samyama_raft::{MemberId, RaftStatus};
 use samyama_replica::catalog::DatabaseRecord;
 
 /// Returns the members and leader of a database hosted elsewhere, from its leader's last report. Without a
@@ -46,37 +46,4 @@ pub fn pending_reason(record: &DatabaseRecord, reports: &Reports) -> Option<Stri
         .chain(secondaries)
         .find(is_starting)
         .map(|node| format!("node {node} has not opened it yet"))
-}
-
-/// Returns whether the preferred leader is serving its replica but is not yet the leader.
-pub fn is_transfer_due(group: GroupId, wanted: &DesiredGroup, reports: &Reports) -> bool {
-    wanted.leader.is_some_and(|preferred| {
-        reports.state(preferred, group) == Some(&ReplicaStatus::Online)
-            && reports.leader(group).is_none_or(|(leader, _)| leader != preferred)
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use samyama_raft::replicas::{NodeReport, ReplicaReport};
-
-    use super::*;
-
-    #[test]
-    fn a_transfer_is_due_while_the_preferred_leader_is_a_reachable_follower() {
-        let group = GroupId(2);
-        let is_due = |preferred, leader: MemberId| {
-            let report = |node| {
-                let replica =
-                    ReplicaReport { state: ReplicaStatus::Online, led: (node == leader).then(Vec::new) };
-                (node, NodeReport { replicas: [(group, replica)].into(), ..NodeReport::default() })
-            };
-            let wanted = DesiredGroup { leader: preferred, ..DesiredGroup::default() };
-            is_transfer_due(group, &wanted, &Reports([1, 2].map(report).into()))
-        };
-        assert!(is_due(Some(2), 1));
-        assert!(!is_due(Some(2), 2));
-        assert!(!is_due(Some(3), 1), "node 3 has not responded");
-        assert!(!is_due(None, 1));
-    }
 }

@@ -154,7 +154,7 @@ fn may_still_commit(
 
 fn running_state(record: &DatabaseRecord, reports: &Reports) -> WaitState {
     let Some(missing) = placement::pending_reason(record, reports) else {
-        let is_due = placement::is_transfer_due(record.group, &record.desired, reports);
+        let is_due = reports.is_transfer_due(record.group, record.desired.leader);
         return if is_due { WaitState::Transferring } else { WaitState::Done };
     };
     let (group, primaries) = (record.group, &record.desired.primaries);
