@@ -12,7 +12,6 @@ ACCESS_MODE = "Neo.ClientError.Statement.AccessMode"
 ARGUMENT_ERROR = "Neo.ClientError.Statement.ArgumentError"
 AUTHENTICATION_RATE_LIMIT = "Neo.ClientError.Security.AuthenticationRateLimit"
 COMMIT_FAILED = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
-BOOKMARK_TIMEOUT = "Neo.TransientError.Transaction.BookmarkTimeout"
 COMMUNICATION_ERROR = "Neo.TransientError.Network.CommunicationError"
 CONSTRAINT_VALIDATION_FAILED = "Neo.ClientError.Schema.ConstraintValidationFailed"
 CREDENTIALS_EXPIRED = "Neo.ClientError.Security.CredentialsExpired"
@@ -23,6 +22,7 @@ EXISTING_DATABASE_FOUND = "Neo.ClientError.Database.ExistingDatabaseFound"
 FORBIDDEN = "Neo.ClientError.Security.Forbidden"
 HISTORY_NOT_KEPT = "Neo.ClientError.Transaction.HistoryNotKept"
 INVALID_REQUEST = "Neo.ClientError.Request.Invalid"
+INVALID_BOOKMARK = "Neo.ClientError.Transaction.InvalidBookmark"
 NOT_A_LEADER = "Neo.ClientError.Cluster.NotALeader"
 NO_THREADS_AVAILABLE = "Neo.TransientError.Request.NoThreadsAvailable"
 PARAMETER_MISSING = "Neo.ClientError.Statement.ParameterMissing"
@@ -51,3 +51,7 @@ UNKNOWN_PROPERTY_KEY_WARNING = "Neo.ClientNotification.Statement.UnknownProperty
 UNKNOWN_RELATIONSHIP_TYPE_WARNING = (
     "Neo.ClientNotification.Statement.UnknownRelationshipTypeWarning"
 )
+
+# GQL statuses
+GQL_INVALID_SYNTAX = "42001"
+GQL_MULTIPLE_GRAPHS = "42NA5"

@@ -37,7 +37,7 @@ class BoltBackend:
     """Holds a connection only while a transaction or a result is open, so a session survives a failover."""
 
     def __init__(self, pool: Pool, bookmarks: Bookmarks | None) -> None:
-        self._pool, self._bookmarks = pool, bookmarks
+        self._pool, self._bookmarks, self._epoch = pool, bookmarks, 0
         #: The options of the current transaction.
         self._options: dict[str, Any] = {}
         self._is_first_statement = self._rerouted = False
@@ -58,7 +58,7 @@ class BoltBackend:
         elif self._rerouted and _used_database(query) is None:
             # The statement targets the session's database, which the new server does not know.
             message = "Accessing more than one database per transaction is not allowed: repeat the USE clause."
-            raise QueryError(message, codes.ACCESS_MODE, "42NA5")
+            raise QueryError(message, codes.ACCESS_MODE, codes.GQL_MULTIPLE_GRAPHS)
 
         def request(bolt: _core.Client) -> tuple[list[str], int]:
             may_reroute, self._is_first_statement = self._is_first_statement, False
@@ -130,8 +130,10 @@ class BoltBackend:
         if self._closed:
             raise RuntimeError("the session is closed")
         self.reset()
-        if self._bookmarks and self._bookmarks.merged:
-            options = options | {"bookmarks": [self._bookmarks.merged]}
+        if self._bookmarks:
+            self._epoch = self._bookmarks.epoch
+            if merged := self._bookmarks.merged:
+                options = options | {"bookmarks": [merged]}
         self._options, self._rerouted = options, False
         while True:
             self._is_first_statement = True
@@ -158,10 +160,8 @@ class BoltBackend:
             self._connection = None
             raise
         except SamyamaError as error:
-            if error.code == codes.BOOKMARK_TIMEOUT:
-                error.add_note(
-                    "If the cluster was restored or rebuilt, connect again to discard old bookmarks."
-                )
+            if error.code == codes.INVALID_BOOKMARK and self._bookmarks:
+                self._bookmarks.clear(self._epoch)
             if error.code == codes.NOT_A_LEADER or isinstance(error, Unavailable | OutcomeUnknown):
                 self._pool.demote(connection.server)
             if error.code == codes.NOT_A_LEADER and self._pool.routed:
@@ -170,7 +170,7 @@ class BoltBackend:
 
     def _finish(self, bookmark: str) -> None:
         if self._bookmarks:
-            self._bookmarks.add(bookmark)
+            self._bookmarks.add(bookmark, self._epoch)
         self._release()
 
     def _release(self) -> None:
@@ -187,4 +187,4 @@ def _used_database(query: str) -> str | None:
     try:
         return parse(query).database
     except CypherError as error:
-        raise QueryError(str(error), codes.SYNTAX_ERROR, "42001") from None
+        raise QueryError(str(error), codes.SYNTAX_ERROR, codes.GQL_INVALID_SYNTAX) from None

@@ -15,7 +15,7 @@ class Bookmarks:
 
     >>> bookmarks = Bookmarks()
     >>> for received in ("samyama:a:7", "samyama:b:2,samyama:a:5", "FB:kcwQ"):
-    ...     bookmarks.add(received)
+    ...     bookmarks.add(received, bookmarks.epoch)
     >>> bookmarks.merged
     'samyama:b:2,samyama:a:7'
     """
@@ -24,12 +24,21 @@ class Bookmarks:
         self._lock = threading.Lock()
         self._indexes: dict[str, int] = {}
         self.merged = ""
+        #: Incremented by ``clear``. A request from an earlier epoch echoes the discarded bookmarks.
+        self.epoch = 0
 
-    def add(self, bookmark: str) -> None:
+    def clear(self, epoch: int) -> None:
+        with self._lock:
+            if epoch == self.epoch:
+                self._indexes, self.merged, self.epoch = {}, "", epoch + 1
+
+    def add(self, bookmark: str, epoch: int) -> None:
         """Neo4j's bookmarks are opaque, so they cannot be merged and are skipped."""
         if bookmark == self.merged or not bookmark.startswith("samyama:"):
             return
         with self._lock:
+            if epoch != self.epoch:
+                return
             indexes = self._indexes
             # A bookmark lists the most recently used database first.
             for part in reversed(bookmark.split(",")):

@@ -243,8 +243,8 @@ ERROR_CODES = (
     ErrorCode(
         "ClientError.Transaction.InvalidBookmark",
         "08N12",
-        "The bookmark does not belong to this database.",
-        "Use only bookmarks from this cluster.",
+        "The bookmark is malformed, or predates a restore of the cluster.",
+        "Retry without it. Writes that it covered may be missing.",
     ),
     ErrorCode(
         "ClientError.Transaction.LockClientStopped",

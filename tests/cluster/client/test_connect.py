@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import select
+import shutil
 import socket
 import socketserver
 import subprocess
@@ -284,6 +285,23 @@ def test_a_lagging_member_never_hides_the_clients_own_writes() -> None:
                     return error.value.code.endswith("BookmarkTimeout")
 
                 wait_until("the member to start", waits_for_bookmark)
+
+
+def test_obsolete_bookmarks_are_reported_once_and_discarded() -> None:
+    with Cluster(1, settings={"reads": {"timeout_ms": 1_000}}) as cluster:
+        node = cluster.nodes[0]
+        with samyama.connect(cluster.uri) as by_index, samyama.connect(cluster.uri) as by_group:
+            for _ in range(20):
+                by_index.execute_query("CREATE ()")
+            by_group.execute_query("CREATE OR REPLACE DATABASE neo4j WAIT")
+            by_group.execute_query("CREATE ()")
+            node.kill()
+            shutil.rmtree(node.directory / "data")
+            node.restart()
+            for db in (by_index, by_group):
+                with pytest.raises(ClientError, match="restored or rebuilt"):
+                    db.execute_query("RETURN 1")
+                assert db.execute("RETURN COUNT { () }").value() == [0]
 
 
 def test_an_oversized_request_is_rejected_and_not_retried() -> None:

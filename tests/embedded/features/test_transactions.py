@@ -79,7 +79,7 @@ def test_a_transaction_cannot_commit_to_an_offline_database(command: str) -> Non
         transaction = db.session(database="films").begin_transaction()
         transaction.run("CREATE ()").consume()
         db.execute(f"{command} DATABASE films")
-        with pytest.raises(samyama.errors.TransientError):
+        with pytest.raises(samyama.errors.TransientError, match="`films` was closed"):
             transaction.commit()
         db.execute("CREATE DATABASE films IF NOT EXISTS")
         db.execute("START DATABASE films WAIT")

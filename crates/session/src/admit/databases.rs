@@ -59,8 +59,14 @@ pub fn closed(name: &str) -> Failure {
     Failure::new(
         codes::DATABASE_UNAVAILABLE,
         gql::DATABASE_UNAVAILABLE,
-        format!("The database `{name}` was closed on this node."),
+        format!("The database `{name}` was closed on this node: it was stopped, dropped or moved."),
     )
+}
+
+/// Corrects the message of a failure that blames the cluster, although the database was closed.
+pub fn explain_if_closed(node_context: &NodeContext, database: &Database, failure: Failure) -> Failure {
+    let is_closed = failure.code == codes::UNAVAILABLE && !node_context.is_open(database);
+    if is_closed { Failure { message: closed(&database.name).message, ..failure } } else { failure }
 }
 
 /// A session's handle to a database.

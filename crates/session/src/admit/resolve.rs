@@ -17,9 +17,11 @@ use super::databases::{self, remote_record};
 use super::options::{self, TransactionSettings};
 use super::{Admitted, TransactionScope, changes_system};
 use crate::compile::plan_cache::Prepared;
+use crate::database::bookmark::{names_successor, obsolete_bookmark};
 use crate::failures::{self, from_read_error};
 use crate::node::databases::DatabaseLookup;
 use crate::node::databases::waiting::{self, WaitTarget};
+use crate::security::CATCH_UP_TIMEOUT;
 
 /// How often to poll for the members of a new database.
 const MEMBERS_POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -83,6 +85,7 @@ impl ClientContext {
         let check = || options::check(&options, &self.databases, &self.node_context.settings);
         let mut settings = match check() {
             Err(failure) if targets_database(&failure) => {
+                Box::pin(self.check_bookmarked_database(&options)).await?;
                 Box::pin(self.wait_for_database(options.database.as_deref().unwrap_or(DEFAULT_DATABASE)))
                     .await?;
                 check()?
@@ -92,6 +95,16 @@ impl ClientContext {
         settings.unnamed = is_unnamed;
         options.database = Some(Arc::clone(&settings.database.name));
         Ok((Arc::new(settings), options))
+    }
+
+    /// Rejects a bookmark for a newer incarnation of the database than the current catalog has.
+    async fn check_bookmarked_database(&self, options: &TransactionOptions) -> Result<(), Failure> {
+        let Ok(database) = self.databases.find(options.database.as_deref()) else { return Ok(()) };
+        let (name, system) = (&database.name, self.node_context.system());
+        let is_current = self.interrupt.guard(system.catch_up(CATCH_UP_TIMEOUT)).await?;
+        let group = self.node_context.catalog().databases.get(name).map(|record| record.group);
+        let is_ahead = |group| options.bookmarks.iter().any(|text| names_successor(text, name, group));
+        if is_current && group.is_some_and(is_ahead) { Err(obsolete_bookmark(name)) } else { Ok(()) }
     }
 
     /// Returns whether a name is an alias in the local catalog.

@@ -10,6 +10,7 @@ use std::collections::HashMap;
 use std::fmt::Write;
 use std::sync::Arc;
 
+use samyama_api::{Failure, codes, gql};
 use samyama_raft::{GroupId, LogIndex};
 use samyama_replica::catalog::NO_GROUP;
 
@@ -39,6 +40,15 @@ pub fn has_newer_incarnation(text: &str, name: &str, group: GroupId) -> bool {
         .split(',')
         .filter_map(|part| parse_part(part)?.0.strip_prefix(name)?.strip_prefix('/')?.parse().ok());
     groups.map(GroupId).any(|later| later > group && later != NO_GROUP)
+}
+
+/// Returns the failure for a bookmark that is ahead of the leader.
+pub fn obsolete_bookmark(database: &str) -> Failure {
+    let message = format!(
+        "A bookmark refers to transactions that `{database}` does not have: the cluster was restored or \
+         rebuilt. Retry without the bookmark."
+    );
+    Failure::new(codes::INVALID_BOOKMARK, gql::INVALID_BOOKMARK, message)
 }
 
 /// Returns whether the text is a bookmark of any database.

@@ -79,6 +79,7 @@ use self::statement::{Pending, ResultState};
 use self::summary_keys::KEYS;
 use self::transaction::{ExplicitTransaction, Mode, Writing};
 use crate::admit::client::ClientContext;
+use crate::admit::databases::explain_if_closed;
 use crate::admit::{Admitted, Execution, TransactionScope};
 use crate::failures;
 use crate::forward::Forwarder;
@@ -282,6 +283,8 @@ impl Session for ClientSession {
         let wait_for = if forwarding.is_none() { std::mem::take(&mut open.wait_for) } else { Vec::new() };
         let announces = forwarding.is_none() && open.changes_system;
         let index = Box::pin(self.commit_open(open, forwarding)).await;
+        let index = index
+            .map_err(|failure| explain_if_closed(&self.client.node_context, &settings.database, failure));
         self.client.audit_changes(&index);
         self.client.last_write_at = Instant::now();
         self.client.registration.end(true);

@@ -19,7 +19,9 @@ use crate::admit::Admitted;
 use crate::admit::databases::closed;
 use crate::admit::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
+use crate::database::bookmark::obsolete_bookmark;
 use crate::failures::{from_exec_error, from_read_error};
+use crate::security::CATCH_UP_TIMEOUT;
 
 impl ClientSession {
     /// Returns the view that a transaction reads, and its read position.
@@ -75,6 +77,10 @@ impl ClientSession {
         // A read that waits must not keep the old graph in memory.
         drop(published);
         if !self.client.interrupt.guard(Box::pin(database.wait_for_bookmark(requested, timeout))).await? {
+            let committed = Box::pin(database.read_index_within(CATCH_UP_TIMEOUT));
+            if self.client.interrupt.guard(committed).await?.is_ok_and(|index| index < settings.bookmark) {
+                return Err(obsolete_bookmark(&database.name));
+            }
             return Err(Failure::new(
                 codes::BOOKMARK_TIMEOUT,
                 gql::BOOKMARK_TIMEOUT,

@@ -22,7 +22,7 @@ use super::leader::{LeaderLocator, WriteTarget};
 use super::remote::{RemoteTransaction, ReplayTarget, Transcript};
 use super::statement::{Pending, ResultState};
 use super::{ClientSession, result};
-use crate::admit::databases::SessionDatabase;
+use crate::admit::databases::{SessionDatabase, explain_if_closed};
 use crate::admit::options::{TransactionSettings, memory_bytes};
 use crate::failures::{self, from_exec_error, from_read_error, from_rejection};
 use crate::forward::Forwarder;
@@ -282,10 +282,12 @@ impl ClientSession {
             let locator = LeaderLocator { session: self, database: &database };
             let retrying =
                 Box::pin(submit::prepare_retry(&locator, &mut submission, attempted_leader, attempt_error));
-            self.client.interrupt.guard(retrying).await?.map_err(|submit_error| match submit_error {
-                SubmitError::Failed(failure) => failure,
-                SubmitError::NotDone | SubmitError::Unknown => failures::no_leader(),
-            })?;
+            let failure = match self.client.interrupt.guard(retrying).await? {
+                Ok(()) => continue,
+                Err(SubmitError::Failed(failure)) => failure,
+                Err(SubmitError::NotDone | SubmitError::Unknown) => failures::no_leader(),
+            };
+            return Err(explain_if_closed(&self.client.node_context, &database, failure));
         }
     }
 

@@ -2,26 +2,35 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+
 from tests.long.campaign.drawing import draw_batch, new_batch
-from tests.long.campaign.model import ADMIN
+from tests.long.campaign.model import ADMIN, Database
 from tests.long.campaign.operations.tables import server_for
 from tests.long.campaign.registry import operation
-from tests.long.campaign.run import Run
+from tests.long.campaign.run import Finding, Run
 
 import samyama
 from samyama.errors import TransientError
 
 
-@operation(2)
-def write_with_the_client(run: Run) -> None:
-    """A write is applied at most once, with or without an idempotency key, and never after a transient error."""
-    database = run.pick(run.model.writable())
+@contextmanager
+def _connect(run: Run, database: Database) -> Iterator[samyama.Client]:
     with (
         server_for(run, database) as server,
         samyama.connect(
             server.uri, auth=(ADMIN.name, ADMIN.password), retry_s=server.retry_s
         ) as client,
     ):
+        yield client
+
+
+@operation(2)
+def write_with_the_client(run: Run) -> None:
+    """A write is applied at most once, with or without an idempotency key, and never after a transient error."""
+    database = run.pick(run.model.writable())
+    with _connect(run, database) as client:
         for _ in range(run.magnitude(1, 8)):
             write = new_batch(run, database, draw_batch(run, database), ("", {}))
             metadata = run.pick([{}, {"samyama.idempotency_key": f"client {write.batch}"}])
@@ -34,3 +43,20 @@ def write_with_the_client(run: Run) -> None:
                 write.record("rejected")
                 raise
             write.record("acknowledged")
+
+
+@operation()
+def read_own_writes_with_the_client(run: Run) -> None:
+    """USE is routed to a host of the database, and a bookmark read in another session sees the write."""
+    database = run.pick(run.model.writable())
+    use = f"USE {database.name} "
+    with _connect(run, database) as client:
+        write = new_batch(run, database, batch := draw_batch(run, database), (use, {}))
+        run.trace(f"batch {write.batch} with the client: {use}")
+        client.execute_query(write.query, write.parameters, database_="system")
+        write.record("acknowledged")
+        count = use + "MATCH (n:Item {batch: $batch}) RETURN count(n)"
+        query = samyama.Query(count, {"samyama.read": "bookmark"})
+        [[found]] = client.execute_query(query, write.parameters, "r", "system").records
+        if found != batch.nodes:
+            raise Finding("stale read", f"read {found} of the {batch.nodes} nodes just written")
