@@ -28,3 +28,4 @@ pub use array::Array;
 pub use computation::{Computation, TaskProgress};
 pub use operands::Operand;
 pub use operations::{AlgorithmOperation, OPERATIONS};
+pub use projection::from_rows::NAMES_MAX;

@@ -106,6 +106,8 @@ mod _core {
     /// The minimum time for which a server retains an idempotency key.
     #[pymodule_export]
     const KEY_RETENTION_S: f64 = samyama_replica::limits::CLIENT_KEY_AGE_MS_MIN as f64 / 1_000.0;
+    #[pymodule_export]
+    const PROJECTION_NAMES_MAX: usize = samyama_algorithms::NAMES_MAX;
 
     #[pymodule_export]
     use super::algorithms::{EngineArray, ProgressGauge, ReadScope, algorithm_operations};

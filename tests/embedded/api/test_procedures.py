@@ -9,7 +9,7 @@ import pytest
 import samyama
 from samyama._cypher.procedures import Field
 from samyama._engine.config.schema import Procedures, Settings
-from samyama._engine.procedures.defined import parse_signature, read_file
+from samyama._engine.procedures.defined import parse_signature
 from samyama.errors import QueryError
 
 CODES = "codes(in :: INTEGER?) :: (out :: STRING?)"
@@ -140,17 +140,20 @@ def test_a_file_defines_procedures_and_its_errors_name_it(tmp_path: Path) -> Non
     path.write_text(
         '[[procedure]]\nsignature = "one() :: (n :: INTEGER)"\nbody = "RETURN 1 AS n"\n'
     )
-    with samyama.open(settings=Settings(procedures=Procedures(file=str(path)))) as db:
+    settings = Settings(procedures=Procedures(file=str(path)))
+    with samyama.open(settings=settings) as db:
         assert db.execute("CALL one()").single(strict=True)[0] == 1
     for text, why in [
         ("[[procedure]]\nsignature = 'x'\nbody = ''", "is not a valid signature"),
         ("[[procedure]]\nsignature = 'x() :: VOID'", "body"),
         ("[procedures]", "only \\[\\[procedure\\]\\]"),
+        ("[[procedure]]\nmod = 'WRITE'", "unknown field `mod`"),
         ("oops", "mine.toml"),
     ]:
         path.write_text(text)
         with pytest.raises(ValueError, match=why) as error:
-            read_file(path)
+            samyama.open(settings=settings)
         assert str(path) in str(error.value)
+    path.unlink()
     with pytest.raises(ValueError, match="cannot be read"):
-        read_file(tmp_path / "none.toml")
+        samyama.open(settings=settings)

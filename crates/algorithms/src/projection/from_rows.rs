@@ -19,7 +19,7 @@ use crate::transform::relationships::{ParallelMerge, RelationshipArrays, Relatio
 const ALL: &str = "__ALL__";
 /// Memory per entry, covering both the builder's arrays and the final ones.
 const ENTRY_BYTES: usize = 96;
-const NAMES_MAX: usize = 1_000;
+pub const NAMES_MAX: usize = 1_000;
 const NAME_BYTES_MAX: usize = 1_000;
 
 /// The relationships of one type, with the ids of their nodes.

@@ -122,10 +122,7 @@ impl RequestOrigin {
         }
         let client = LoginOrigin { address: self.peer, is_forwarded: false };
         let logged_in = security.log_in(&auth, client).await;
-        let principal = logged_in.map_err(|failure| match http_status(&failure) {
-            StatusCode::UNAUTHORIZED => log_in(&failure.message),
-            status => text(status, format!("{}\n", failure.message)),
-        })?;
+        let principal = logged_in.map_err(|failure| rejection(&failure))?;
         let identity = Identity::new(&security.lease, principal, false);
         let node_context = Arc::clone(&handlers.node_context);
         let permission = Permission(Some(RequiredPrivilege {
@@ -139,11 +136,9 @@ impl RequestOrigin {
         if checked.is_err() && security.lease.catch_up(CATCH_UP_TIMEOUT).await {
             checked = permission.check();
         }
-        let Err(Failure { code, message, .. }) = checked else { return Ok(permission) };
-        audit(Event::Forbidden, permission.user(), &message);
-        let status =
-            if code == codes::UNAVAILABLE { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::FORBIDDEN };
-        Err(text(status, format!("{message}\n")))
+        let Err(failure) = checked else { return Ok(permission) };
+        audit(Event::Forbidden, permission.user(), &failure.message);
+        Err(rejection(&failure))
     }
 
     pub fn credentials(&self) -> Auth {
@@ -184,16 +179,22 @@ impl RequestOrigin {
 }
 
 pub fn http_status(failure: &Failure) -> StatusCode {
-    let mut parts = failure.code.split('.').skip(1);
-    match (parts.next(), parts.next(), parts.next()) {
-        (_, _, Some("AuthenticationRateLimit")) => StatusCode::TOO_MANY_REQUESTS,
-        (_, _, Some("Forbidden" | "CredentialsExpired")) => StatusCode::FORBIDDEN,
-        (_, _, Some("DatabaseNotFound" | "TransactionNotFound")) => StatusCode::NOT_FOUND,
-        (_, _, Some("NotALeader")) => StatusCode::SERVICE_UNAVAILABLE,
-        (Some("ClientError"), Some("Security"), _) => StatusCode::UNAUTHORIZED,
-        (Some("ClientError"), ..) => StatusCode::BAD_REQUEST,
-        (Some("TransientError"), ..) => StatusCode::SERVICE_UNAVAILABLE,
+    match &*failure.code {
+        codes::AUTHENTICATION_RATE_LIMIT => StatusCode::TOO_MANY_REQUESTS,
+        codes::FORBIDDEN | codes::CREDENTIALS_EXPIRED => StatusCode::FORBIDDEN,
+        codes::DATABASE_NOT_FOUND | codes::TRANSACTION_NOT_FOUND => StatusCode::NOT_FOUND,
+        codes::NOT_A_LEADER => StatusCode::SERVICE_UNAVAILABLE,
+        code if code.starts_with("Neo.ClientError.Security.") => StatusCode::UNAUTHORIZED,
+        code if code.starts_with("Neo.ClientError.") => StatusCode::BAD_REQUEST,
+        _ if failure.is_transient() => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::INTERNAL_SERVER_ERROR,
+    }
+}
+
+fn rejection(failure: &Failure) -> Response<Full<Bytes>> {
+    match http_status(failure) {
+        StatusCode::UNAUTHORIZED => log_in(&failure.message),
+        status => text(status, format!("{}\n", failure.message)),
     }
 }
 

@@ -39,7 +39,7 @@ __all__ = [
 MODES = ("READ", "WRITE")
 
 
-class Definition(msgspec.Struct, frozen=True):
+class Definition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A defined procedure.
 
     ``body`` is a query that uses the arguments as variables and returns the columns.
@@ -138,25 +138,15 @@ def constant(value: object) -> str:
             raise ValueError(f"{value!r} cannot be used in the table of a procedure")
 
 
-def read_file(path: Path, hosted: Sequence[Procedure] = ()) -> list[Definition]:
-    """Reads the definitions of a TOML file.
-
-    Each ``[[procedure]]`` has a ``signature`` and a ``body``, and can have a ``description`` and a
-    ``mode``. The bodies may call the procedures in ``hosted``.
-
-    Raises: ValueError: the file cannot be read or is invalid; the message names the file and the reason.
-    """
+def read_file(path: Path) -> list[Definition]:
+    """Reads the ``[[procedure]]`` tables of a TOML file. Raises: ValueError."""
     try:
         document = tomllib.loads(path.read_text("utf-8"))
-        if set(document) - {"procedure"}:
-            raise ValueError("only [[procedure]] tables are allowed")
-        definitions = msgspec.convert(document.get("procedure", []), list[Definition])
-        encode(definitions, hosted)
     except OSError as error:
-        raise ValueError(f"{path}: cannot be read: {error.strerror}") from None
-    except (ValueError, msgspec.ValidationError) as error:
-        raise ValueError(f"{path}: {error}") from None
-    return definitions
+        raise ValueError(f"cannot be read: {error.strerror}") from None
+    if set(document) - {"procedure"}:
+        raise ValueError("only [[procedure]] tables are allowed")
+    return msgspec.convert(document.get("procedure", []), list[Definition])
 
 
 @cache

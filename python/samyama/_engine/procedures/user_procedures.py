@@ -26,23 +26,24 @@ class UserProcedures:
         self._lock = threading.Lock()
         self._code_hash = ""
         self.close: Callable[[], None] = lambda: None
-        hosted: list[Hosted] = []
-        setting = "procedures.modules"
+        self.definitions = Definitions()
+        procedures: list[Definition | Hosted] = []
+        source = "procedures.modules"
         try:
             if section.modules:
                 from samyama._engine.procedures.workers.pool import WorkerPool
 
                 pool = WorkerPool(section)
-                self._code_hash, self.close, hosted = pool.code_hash, pool.close, [*pool.procedures]
-                self._encode([*hosted])
-            setting = "procedures.file"
-            declared = [procedure.declaration for procedure in hosted]
-            queries = defined.read_file(Path(section.file), declared) if section.file else []
-            self.definitions = self._encode([*hosted, *queries])
+                self._code_hash, self.close = pool.code_hash, pool.close
+                procedures += pool.procedures
+                self.definitions = self._encode(procedures)
+            if section.file:
+                source = f"procedures.file: {section.file}"
+                procedures += defined.read_file(Path(section.file))
+                self.definitions = self._encode(procedures)
         except ValueError as error:
             self.close()
-            raise ValueError(f"{setting}: {error}") from None
-        procedures: list[Definition | Hosted] = [*hosted, *queries]
+            raise ValueError(f"{source}: {error}") from None
         self._by_name = {_name_of(procedure): procedure for procedure in procedures}
 
     def replace(self, procedure: Definition | Hosted, apply: Callable[[Definitions], None]) -> None:

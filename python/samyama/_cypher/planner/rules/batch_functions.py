@@ -62,18 +62,15 @@ def _rewrite(operator: Any, *, may_stop_early: bool) -> Any:
     if may_stop_early:
         return operator
     match operator:
-        case p.Filter(predicate=p.And(operands=conditions)) if any(map(_has_call, conditions)):
+        case p.Filter(input=source, predicate=p.And(operands=conditions)):
             # Each condition is tested only for the rows that pass those before it.
-            source = operator.input
+            has_call = False
             for condition in conditions:
-                source = _with_calls_below(p.Filter(source, condition))
-            return source
+                below, source = source, _with_calls_below(p.Filter(source, condition))
+                has_call |= source.input is not below
+            return source if has_call else operator
         case _:
             return _with_calls_below(operator)
-
-
-def _has_call(condition: p.Expression) -> bool:
-    return isinstance(_with_calls_below(p.Filter(p.Argument(), condition)).input, p.ProcedureCall)
 
 
 def _with_calls_below(operator: Any) -> Any:
