@@ -28,7 +28,8 @@ impl Reports {
     pub fn has_quorum(&self, group: GroupId) -> bool {
         let Some((_, members)) = self.leader(group) else { return false };
         let states = members.iter().filter(|(_, votes)| *votes).map(|(node, _)| self.state(*node, group));
-        let is_up = |state: &Option<&_>| matches!(state, Some(ReplicaStatus::Online | ReplicaStatus::Starting));
+        let is_up =
+            |state: &Option<&_>| matches!(state, Some(ReplicaStatus::Online | ReplicaStatus::Starting));
         2 * states.clone().filter(is_up).count() > states.count()
     }
 

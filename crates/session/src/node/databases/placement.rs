@@ -1,6 +1,6 @@
 //! The desired and actual placement of databases.
 
-use samyama_raft::replicas::{ReplicaStatus, Reports, DesiredGroup};
+use samyama_raft::replicas::{DesiredGroup, ReplicaStatus, Reports};
 use samyama_raft::{MemberId, RaftStatus};
 use samyama_replica::catalog::DatabaseRecord;
 
